@@ -54,6 +54,7 @@ import { servicesGrowth, servicesPlans } from "./services/growth.ts";
 import { servicesBehindProxy } from "./services/proxy.ts";
 import { servicesSpeed } from "./services/speed.ts";
 import { largeArray } from "./sharing/array.ts";
+import { deepQueue } from "./sharing/deep-queue.ts";
 import { planning } from "./sharing/planning.ts";
 import { sharingPreemption } from "./sharing/preemption.ts";
 import { sharingQueue } from "./sharing/queue.ts";
@@ -69,6 +70,7 @@ import { supervisorMemory } from "./supervisor-memory.ts";
 import { tasks } from "./tasks.ts";
 import { testingBugs } from "./testing/bugs.ts";
 import { testingSeeds, testingSpeed } from "./testing/kit.ts";
+import { traces } from "./traces/traces.ts";
 import { ui } from "./ui.ts";
 import { operatorView } from "./unattended/operator.ts";
 import { overload, powerCuts } from "./unattended/power-cuts.ts";
@@ -113,7 +115,9 @@ const benchmarks: readonly Benchmark[] = [
   planning,
   simulatedGangs,
   realGangs,
+  deepQueue,
   spareCpus,
+  ...traces,
   fleetDays,
   fleetPlanning,
   paperSharing,
@@ -164,6 +168,7 @@ if (values.help || unknown !== undefined) {
   console.log("For paper: [--chart] redraws docs/images/paper.svg; [--job-seconds N], default 60");
   console.log("For sharing/spare, only by name: [--chart] redraws its chart; [--quick] is a trial");
   console.log("For allocator and sharing: RIMROCK_SHARING=all adds GPUs, reclaiming and past use");
+  console.log("For traces, only by name: --folder has the logs; [--quick] replays one sample");
   console.log("For cost/restarts: [--job-seconds N], default 600");
   console.log("For peers, which downloads Nomad and runs only by name: [--quick] is a short trial");
   console.log("For python-pool, which downloads Dask and runs only by name: [--quick] is a trial");
@@ -179,6 +184,12 @@ if (!/^[1-9]\d*(,[1-9]\d*)*$/.test(values.agents ?? "1")) {
 }
 if (!/^[1-9]\d*$/.test(values.pairs)) {
   console.error("--pairs needs a number from 1");
+  process.exit(2);
+}
+if (positionals.some((name) => name.startsWith("traces")) && values.folder === undefined) {
+  console.error(
+    "traces needs --folder PATH; docs/reference/performance.md says where to get the logs",
+  );
   process.exit(2);
 }
 const jobSeconds = values["job-seconds"];

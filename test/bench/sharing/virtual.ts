@@ -60,6 +60,13 @@ export class VirtualCluster {
     return this.started.filter(({ task }) => task.id.startsWith(prefix));
   }
 
+  /** Lets time pass until no task has run for ten minutes. */
+  async drain(): Promise<void> {
+    const isRecent = ({ endMs = Infinity }) => endMs > this.cluster.nowMs() - 600_000;
+    do await this.cluster.advance(600_000);
+    while (this.started.some(isRecent));
+  }
+
   /** Lets whole seconds pass until `isDone`. */
   async until(isDone: () => boolean, what: string, mostSeconds = 3_600): Promise<void> {
     for (let seconds = 0; !isDone(); seconds++) {
