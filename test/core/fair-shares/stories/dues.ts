@@ -22,17 +22,20 @@ export interface DueOptions {
   readonly factorOf?: (role: string) => number;
   /** If given, the subroles of a team divide what it uses, where that is more than its due. */
   readonly useOfTeam?: (role: string) => Amounts;
+  /** These queues have claims, so their roles leave nothing of their parts to others. */
+  readonly waiting?: Story["queues"];
 }
 
 export function dueOf(story: Story, role: string, time: number, options: DueOptions = {}): Amounts {
-  const { factorOf = () => 1, useOfTeam } = options;
+  const { factorOf = () => 1, useOfTeam, waiting = [] } = options;
   const queues = story.queues.filter((queue) => isActive(queue, time));
   const path = role.split("/");
   const cut = (name: string, depth: number) => name.split("/").slice(0, depth).join("/");
   const demandOf = (name: string, resource: Resource) =>
     sum(
       queues.filter((queue) => isWithin(queue.role, name) && queue[resource] > 0),
-      (queue) => queue[resource] * (queue.demand ?? Infinity),
+      (queue) =>
+        waiting.includes(queue) ? Infinity : queue[resource] * (queue.demand ?? Infinity),
     );
   return amounts((resource) => {
     let due = totalOf(story.agents)[resource];

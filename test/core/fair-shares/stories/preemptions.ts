@@ -68,7 +68,7 @@ function objectionTo(story: Story, attempts: readonly Attempt[], victim: Attempt
         it.queue.kind === "service" && queue.kind !== "service" && it.queue.role !== queue.role,
     ),
   );
-  const [ofRole, ofTeam] = [queue.role, team].map((role) => dueOf(story, role, time));
+  const [ofRole, ofTeam] = [queue.role, team].map((role) => dueOf(story, role, time, { waiting }));
   const due = amounts((it) => Math.min(ofRole[it], Math.max(0, ofTeam[it] - services[it])));
   const exceeds = (use: Amounts) => RESOURCES.some((it) => use[it] > due[it] + EPSILON);
   if (!exceeds(spared(queue.role))) return "rule 3: a victim was within its role's share";
