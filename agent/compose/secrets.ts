@@ -3,9 +3,9 @@
 import { readFileSync } from "node:fs";
 import { SECRET_BYTES } from "../../worker/protocol/secrets.ts";
 import { secretVersionsIn } from "../../worker/protocol/services/secret-uses.ts";
+import { backupPasswordText, backupsEncryptedWith } from "../../worker/sdk/backup-password.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";
 import { fail } from "../../worker/sdk/operation.ts";
-import { backupPasswordText, backupsEncryptedWith } from "../../worker/sdk/service-settings.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
 import type { LocalContext } from "../publish/context.ts";
 import type { ComposeFiles, Facts, Report } from "./model.ts";

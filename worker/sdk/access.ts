@@ -2,9 +2,11 @@
 
 import type { AclDocument } from "../protocol/http/access.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
+import { secretLoss } from "./backup-password.ts";
+import { SchedulerError } from "./error.ts";
 import type { CallOptions } from "./master-client.ts";
-import { fail } from "./operation.ts";
-import { RouteGroup, type Routes } from "./routes.ts";
+import { RouteGroup } from "./routes.ts";
+import { Services } from "./services.ts";
 
 /** `operator.tokens`: creates, lists and revokes credentials. */
 export class Tokens extends RouteGroup {
@@ -32,22 +34,8 @@ export class Tokens extends RouteGroup {
   }
 }
 
-/** What is lost if a secret gets this value, or without one, is deleted. Undefined if nothing. */
-type LossCheck = (
-  name: string,
-  value: Uint8Array | undefined,
-  options: CallOptions,
-) => Promise<string | undefined>;
-
 /** `operator.secrets`: manages the secrets that tasks can use. */
 export class Secrets extends RouteGroup {
-  readonly #lossOf: LossCheck;
-
-  constructor(routes: Routes, lossOf: LossCheck) {
-    super(routes);
-    this.#lossOf = lossOf;
-  }
-
   /** Lists the secrets. Their values cannot be read back. */
   list(options: CallOptions = {}): Promise<rimrock.Secrets> {
     return this.routes.call("GET /secrets", options);
@@ -89,9 +77,16 @@ export class Secrets extends RouteGroup {
     return this.routes.call("POST /secrets/reseal", options);
   }
 
-  async #requireNoLoss(...[name, value, options]: Parameters<LossCheck>): Promise<void> {
-    const loss = await this.#lossOf(name, value, options);
-    if (loss) fail(`secret ${name} was not changed. ${loss} To continue, pass 'force'`);
+  async #requireNoLoss(
+    name: string,
+    value: Uint8Array | undefined,
+    options: CallOptions,
+  ): Promise<void> {
+    const clients = { secrets: this, services: new Services(this.routes) };
+    const loss = await secretLoss(clients, name, value, options);
+    if (loss === undefined) return;
+    const message = `secret ${name} was not changed. ${loss} To continue, pass 'force'`;
+    throw new SchedulerError("REFUSED", message);
   }
 }
 

@@ -24,7 +24,6 @@ import { type PlainIds, withWireIds } from "./plain-ids.ts";
 import { Records } from "./records.ts";
 import { type CallArguments, type CalledRoute, type Download, Routes } from "./routes.ts";
 import { Runs } from "./runs.ts";
-import { secretLoss } from "./service-settings.ts";
 import { Services } from "./services.ts";
 import { repeating } from "./task-io/bursts.ts";
 import { PortForward } from "./task-io/port-forward.ts";
@@ -113,7 +112,7 @@ export class Operator extends UntypedCalls {
     this.blobs = new Blobs(routes);
     this.allocation = new Allocation(routes);
     this.tokens = new Tokens(routes);
-    this.secrets = new Secrets(routes, (...change) => secretLoss(this, ...change));
+    this.secrets = new Secrets(routes);
     this.acls = new Acls(routes);
     this.isolation = new Isolation(routes);
     this.issuers = new Issuers(routes);

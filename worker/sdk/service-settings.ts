@@ -4,11 +4,9 @@ import type { Changed, ChangeParameters, Service } from "../protocol/services/an
 import { isPod, type RunSpec } from "../protocol/services/run-spec.ts";
 import { secretUsesOf } from "../protocol/services/secret-uses.ts";
 import type { Variables } from "../protocol/services/task-fields.ts";
-import { SchedulerError } from "./error.ts";
-import type { CallOptions } from "./master-client.ts";
+import { backupsEncryptedWith, definitionsWith } from "./backup-password.ts";
 import { fail, reasonOf } from "./operation.ts";
 import type { Operator } from "./operator.ts";
-import { allPages, readEach } from "./pages.ts";
 import { requireAccepted } from "./service-plan.ts";
 
 /** A pod's containers may have more of their own. */
@@ -89,54 +87,4 @@ export async function secretUsers(
   return all.filter(
     (it) => !steps.has(it.id) && secretUsesOf(it).some(({ secret }) => secret === name),
   );
-}
-
-/** The IDs of the services whose backups are encrypted with this secret. */
-export async function backupsEncryptedWith(
-  operator: Operator,
-  name: string,
-  options: CallOptions = {},
-): Promise<string[]> {
-  const all = await definitionsWith(operator, { secret: name }, options);
-  return all.flatMap(({ id, rimrock }) =>
-    rimrock.backup?.secrets.RESTIC_PASSWORD?.split(":")[0] === name ? id : [],
-  );
-}
-
-export function backupPasswordText(ids: readonly string[]): string {
-  return `This is the password of the backups of ${ids.join(", ")}. Without a copy of its value, they can never be restored.`;
-}
-
-/** What is lost if the secret gets this value, or without one, is deleted. Undefined if nothing. */
-export async function secretLoss(
-  operator: Operator,
-  name: string,
-  value?: Uint8Array,
-  options: CallOptions = {},
-): Promise<string | undefined> {
-  const { secrets = [] } = await operator.secrets.list(options);
-  const ids = secrets.some((it) => it.name === name)
-    ? await backupsEncryptedWith(operator, name, options)
-    : [];
-  if (ids.length === 0) return undefined;
-  const isSame = value && (await operator.secrets.compare({ name, value }, options)).same;
-  return isSame ? undefined : backupPasswordText(ids);
-}
-
-async function definitionsWith(
-  { services }: Operator,
-  filter: { readonly secret: string; readonly group?: string },
-  options: CallOptions = {},
-): Promise<readonly RunSpec[]> {
-  const listed = await allPages("services", (page) =>
-    services.list({ ...options, ...page, ...filter }),
-  );
-  const found = await readEach(listed, ({ id }) =>
-    services.definition(id, options).catch((error: unknown) => {
-      // It was deleted after it was listed.
-      if (SchedulerError.is(error, "NOT_FOUND")) return [];
-      throw error;
-    }),
-  );
-  return found.flat();
 }
