@@ -187,9 +187,7 @@ if (!/^[1-9]\d*$/.test(values.pairs)) {
   process.exit(2);
 }
 if (positionals.some((name) => name.startsWith("traces")) && values.folder === undefined) {
-  console.error(
-    "traces needs --folder PATH; docs/reference/performance.md says where to get the logs",
-  );
+  console.error("traces needs --folder PATH; test/bench/README.md says where to get the logs");
   process.exit(2);
 }
 const jobSeconds = values["job-seconds"];

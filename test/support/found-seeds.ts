@@ -230,6 +230,12 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       bug: "a claim lost the tier of reclaiming, and so the room, when its spare victim ended",
     },
   ],
+  "test/frameworks/runs/workloads.slow.test.ts": [
+    { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },
+    { seed: 28, bug: "a client's later claim stayed ahead of its first" },
+    { seed: 53, bug: "a start was shown although an older precedence could return" },
+    { seed: 106, bug: "a start was shown although a claim without room could go first" },
+  ],
   "test/simulator/simulator.slow.test.ts": [
     {
       seed: 5053,

@@ -71,7 +71,7 @@ export const TOTALS = {
     END_JOB_RUNS,
   ),
   jobRunBytes: size("input and constraints of active runs of jobs", 36 * MB, END_JOB_RUNS),
-  runs: count("active runs", 3_000, END_RUNS),
+  runs: count("active runs", 15_000, END_RUNS),
   runTasks: count("tasks of active runs", 30_000, END_RUNS),
   runBytes: size("definitions of active runs", 384 * MB, END_RUNS),
   runRoles: count("roles of active runs", 150, "Use a role that another run already uses"),

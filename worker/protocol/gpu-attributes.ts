@@ -13,6 +13,17 @@ export const GPU_SHARED_ATTRIBUTE = "gpu.shared";
 /** The resource for a share of a GPU. NVIDIA's plugin for Kubernetes uses the same name. */
 export const GPU_SHARE = "nvidia.com/gpu.shared";
 
+/** More than the CPUs of any machine. */
+const CPUS_MAX = 2 ** 12;
+
+/**
+ * Work fills the agent with the lowest rank first: the fewest free GPUs and shares, and then the
+ * fewest free CPUs. `freeOf` returns whole units of a resource.
+ */
+export function gpuFillRank(freeOf: (name: string) => number): number {
+  return (1 + freeOf("gpus") + freeOf(GPU_SHARE)) * CPUS_MAX + freeOf("cpus");
+}
+
 /** Begins the message of a task that a failed GPU has stopped, or kept from starting. */
 export const GPU_FAILURE = "GPU failure: ";
 

@@ -146,8 +146,8 @@ export interface RunSettings {
   readonly gang?: Gang;
   /**
    * `spread` distributes instances over zones and hosts. `pack` fills the busiest agents first, so
-   * that whole agents stay free. Default: `spread`, but a gang stays in one region, and in one
-   * zone if it can.
+   * that whole agents stay free. By default, instances pack on agents with GPUs and spread on the
+   * others, and a gang stays in one region, and in one zone if it can.
    */
   readonly placement?: "spread" | "pack";
   /**

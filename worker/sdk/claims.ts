@@ -69,7 +69,8 @@ export interface ClaimOptions extends CallOptions {
   /**
    * The roles in which the framework also wants backfill offers: resources that are held for a
    * claim until `offer.rimrock_terms.until_seconds`. Only a task whose `max_completion_time` ends
-   * by then may use them; see `fitsOffer`.
+   * by then may use them; see `fitsOffer`. While its filter lasts, a declined one returns only with
+   * more resources or a later deadline, so revive offers when shorter work arrives.
    */
   readonly backfillRoles?: readonly string[];
   /**

@@ -125,7 +125,7 @@ export async function fillJobs(file: string): Promise<Holdings> {
 export async function fillRuns(file: string): Promise<Holdings> {
   const state = await filled<Runs>("runs", { file, agents: 60 }, [
     async (send) => {
-      await inBatches([1], () => send("/runs", { command: "./work", cpus: 0.1, instances: 10 }));
+      await inBatches([1], () => send("/runs", { command: "./work", cpus: 0.1, instances: 2 }));
     },
   ]);
   assert(

@@ -1,4 +1,4 @@
-/** Reads the public logs. docs/reference/performance.md says where to get them. */
+/** Reads the public logs. test/bench/README.md says where to get them. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";

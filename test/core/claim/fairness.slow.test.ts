@@ -105,8 +105,8 @@ test.each(["team/", "team"])("70 claims without room in the roles %s* block nobo
 });
 
 test.each([
-  [24, "a1:3 a2:4"],
-  [26, ""],
+  [14 * 24, "a1:3 a2:4"],
+  [14 * 24 + 2, ""],
 ])("after an hour behind a task with a limit of %i hours, a claim holds %j", (hours, held) => {
   const market = new Market(2, ["batch"]);
   market.occupy([{ cpus: 1, limitSeconds: hours * 3_600 }]);

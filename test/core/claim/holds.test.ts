@@ -24,6 +24,7 @@ test.each<[Partial<sharing.Claim>, string]>([
   [{ resources: {} }, "asks for no resources"],
   [{ resources: { cpus: -1 } }, "asks for -1 cpus"],
   [{ resources: { cpus: Number.NaN } }, "asks for NaN cpus"],
+  [{ backfill_seconds: -1 }, "has backfill_seconds -1"],
   [{ limit_seconds: 0 }, "has limit_seconds 0"],
   [{ ...GANG, count: 1_001 }, "a gang may use at most 1,000"],
   [{ agents: ["x"], avoided_agents: ["x"] }, "in both agents and avoided_agents"],

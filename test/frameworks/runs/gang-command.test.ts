@@ -20,7 +20,6 @@ test("contradictory flags of a gang are usage errors", async () => {
   for (const [flags, message] of [
     ["--launcher", "--launcher needs --gang N"],
     ["--per-agent 2", "--per-agent needs --gang N"],
-    ["--spread", "--spread needs --gang N"],
     ["--gang 2 --spread --pack", "--pack conflicts with --spread"],
     ["--gang 2 --instances 2", "--gang and --instances both set the number"],
     ["--gang 2 --each -", "--gang and --each both set the number"],

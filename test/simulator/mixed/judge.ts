@@ -41,6 +41,7 @@ const JUDGES: Record<string, (moments: Moments) => Iterable<string>> = {
   EXCEEDED: judgeLimits,
   ATTEMPTS: judgeAttempts,
   WHY: judgeWhy,
+  LATE: judgeExpectedStarts,
   STATUS: judgeStatus,
   ALERT: judgeAlerts,
   UNREPORTED: judgeStarved,
@@ -159,6 +160,20 @@ function hasRecovered(moments: Moments, now: Moment, work: Work): boolean {
   const isSeries = unique(failures.map(({ end }) => end)).length >= 3;
   const seconds = isSeries ? SERIES_SECONDS : REPORT_SECONDS;
   return throughout(moments, now, seconds, (it) => it.lacking(work) === 0);
+}
+
+/** An expected start is kept, unless work arrives or something fails. */
+function* judgeExpectedStarts(moments: Moments) {
+  for (const { whys, now, work } of reported(moments)) {
+    const [, amount, unit] =
+      /Expected to start within (\d+) (s|min)\./.exec(whys[work.name]?.reason) ?? [];
+    if (amount === undefined || !now.isCalm() || now.works.some(isCrashing)) continue;
+    // The text is rounded.
+    const then = new Moment(now.history, now.at + (unit === "s" ? 1 : 60) * Number(amount) + 60);
+    const isQuiet = then.at < now.history.end && then.actions.every(({ at }) => at < now.at - 10);
+    if (isQuiet && then.started(work).length === now.started(work).length)
+      yield `${work.name} was to start within ${amount} ${unit} of ${now.at} s`;
+  }
 }
 
 function* judgeWhy(moments: Moments) {

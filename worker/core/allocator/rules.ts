@@ -19,7 +19,7 @@
  */
 
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
-import { add, contains, isEmpty, resourcesFor } from "../../resources/algebra.ts";
+import { add, isEmpty, resourcesFor } from "../../resources/algebra.ts";
 import { isMetered } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
@@ -29,6 +29,7 @@ import { agentDomain } from "../facts/agent.ts";
 import { strictIsolation } from "../facts/isolation.ts";
 import { admits, constraintsOf, failingText } from "../facts/offer-constraints.ts";
 import type { Filter } from "../state/filters.ts";
+import { refuses } from "../state/filters.ts";
 import type { AgentRow, FrameworkRow, OfferRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { allocationOf } from "./allocation.ts";
@@ -46,6 +47,8 @@ export interface Candidate {
   readonly stage: QuotaStage;
   /** For an offer that cannot repeat by itself, so the rate limits of decision 6 are not needed. */
   readonly skipsBrakes?: boolean;
+  /** The deadline of a backfill offer. */
+  readonly untilMs?: number;
   /** Thousandths of spare CPUs that go along. The planner of claims offers none. */
   readonly spare?: number | undefined;
 }
@@ -215,12 +218,12 @@ export function couldUse(
 }
 
 function filterOf(
-  { state, framework, role, agent, skipsBrakes }: Candidate,
+  { state, framework, role, agent, skipsBrakes, untilMs }: Candidate,
   resources: Resources,
 ): Filter | undefined {
   const [client, slot] = [{ frameworkId: framework.id, role }, state.allocation.slotOf(agent.id)];
-  if (!skipsBrakes) return state.filters.matching(client, slot, resources);
-  return state.filters.of(client, slot).find(({ refused }) => contains(refused, resources));
+  if (!skipsBrakes) return state.filters.matching(client, slot, resources, untilMs);
+  return state.filters.of(client, slot).find((it) => refuses(it, resources));
 }
 
 const GUARANTEES_NAMED = 5;

@@ -26,7 +26,7 @@ const SHORTEST_LOAN_MS = 1_000;
 const CLIENT_WORK = 25;
 
 /** When the claim needs the hold's room: 0 if now, or if that is unknown. */
-function neededMsOf(state: MasterState, hold: HoldRow, agent: AgentRow): number {
+export function neededMsOf(state: MasterState, hold: HoldRow, agent: AgentRow): number {
   const key = claimKey(hold.frameworkId, hold.claimId);
   const claim = state.tables.claim.get(key);
   if (claim === undefined || claim.together) return state.claims.starts.get(key) ?? 0;
@@ -39,7 +39,7 @@ export function rescindLateBackfill(turn: Turn, agent: AgentRow): void {
   const { state } = turn;
   for (const offer of state.index.offersOfAgent(agent.id)) {
     const { untilMs } = offer;
-    if (untilMs === undefined) continue;
+    if (untilMs === undefined || offer.delivery) continue;
     const lenders = state.index
       .holdsOfAgent(agent.id)
       .filter((hold) => !isEmpty(common(hold.wanted, offer.resources)));
@@ -70,7 +70,7 @@ export function backfill(turn: Turn, agentId: AgentId, outbox: Outbox): void {
   if (isEmpty(likelyUse(agent, room))) return;
   // The rules must see the room as free, also in the quota of the claim's role.
   for (const hold of lenders) tables.hold.put({ ...hold, resources: NO_RESOURCES });
-  const taker = takerOf(turn, agent, { room, lent });
+  const taker = takerOf(turn, agent, { room, lent, untilMs });
   if (taker === undefined) {
     for (const hold of lenders) tables.hold.put(hold);
     return;
@@ -84,7 +84,7 @@ export function backfill(turn: Turn, agentId: AgentId, outbox: Outbox): void {
 function takerOf(
   { state, nowMs, random }: Turn,
   agent: AgentRow,
-  { room, lent }: { readonly room: Resources; readonly lent: Resources },
+  { room, lent, untilMs }: { room: Resources; lent: Resources; untilMs: number },
 ): { readonly client: Client; readonly resources: Resources } | undefined {
   const { sorter } = allocationOf(state).engine();
   for (const client of sorter.order({ random }, state.allocation.slotOf(agent.id))) {
@@ -93,7 +93,7 @@ function takerOf(
     state.claims.work -= 2;
     if (!framework?.backfillRoles?.includes(role)) continue;
     state.claims.work -= CLIENT_WORK;
-    const candidate = { state, nowMs, framework, role, agent, stage: "REST" } as const;
+    const candidate = { state, nowMs, framework, role, agent, stage: "REST", untilMs } as const;
     const { rejectedBy, resources } = applyRules(candidate, room);
     if (rejectedBy === undefined && !isEmpty(common(resources, lent))) return { client, resources };
   }

@@ -13,8 +13,9 @@ export const UNKNOWN = Number.MAX_SAFE_INTEGER;
 export const NEVER = Number.POSITIVE_INFINITY;
 /** A time in the past. 0 would mean that the resources are free. */
 export const OVERDUE = 1;
-/** Like the window of Slurm's backfill scheduler. */
-const HORIZON_MS = 24 * 3_600_000;
+const DAY_MS = 24 * 3_600_000;
+/** Longer than the time limits that computing centers commonly allow. */
+const HORIZON_MS = 14 * DAY_MS;
 
 /** Whether an end is unknown, or too far away to keep resources idle until then. */
 export function isDistant(endMs: number, nowMs: number): boolean {
@@ -39,7 +40,7 @@ export function endMsOf(state: MasterState, task: TaskRow): number {
  */
 export function noteFinished(state: MasterState, task: TaskRow, nowMs: number): void {
   const untilMs = nowMs + 2 * (nowMs - (task.launchedMs ?? 0));
-  if (!isEndless(state.tables, task) || isDistant(untilMs, nowMs)) return;
+  if (!isEndless(state.tables, task) || untilMs > nowMs + DAY_MS) return;
   if (keptFor(state.tables, task) !== undefined) return;
   const { finishing } = state.claims;
   finishing.set(kinOf(task), Math.max(untilMs, finishing.get(kinOf(task)) ?? 0));

@@ -16,7 +16,15 @@ import { noteColleague } from "./colleagues.ts";
 import { loseContest, openContest } from "./contest.ts";
 import { deliveryEnded } from "./deliver.ts";
 import { noteKeptChange } from "./kept-offers.ts";
-import { mayHaveRoom, release, reorderSoon, reshapeSoon, retryPaused } from "./plans.ts";
+import { passSoon } from "./pass.ts";
+import {
+  mayHaveRoom,
+  release,
+  reorderSoon,
+  reshapeSoon,
+  retryPaused,
+  updatePlan,
+} from "./plans.ts";
 import { endIdlePrecedence } from "./precedence.ts";
 import { notePreemption } from "./preempt.ts";
 
@@ -41,6 +49,7 @@ const noters: { readonly [T in TableName]?: Noter<Rows[T]> } = {
     if (row) touch(turn.state, row.id, { isFreed: true });
     mayHaveRoom(turn);
     reshapeSoon(turn);
+    passSoon(turn);
   },
   kept(turn, before, after) {
     const row = after ?? before;
@@ -98,6 +107,9 @@ function claimChanged({ state }: Turn, before?: ClaimRow, after?: ClaimRow): voi
   const key = keyOf.claim(row);
   claims.queueChanged();
   const isSame = before && after && before.seq === after.seq && shapeOf(before) === shapeOf(after);
+  const mayPassNow = !isSame || before.backfillMs !== after.backfillMs;
+  if (after && mayPassNow && state.tables.plan.get(key)?.declinedPasses)
+    updatePlan(state, after, { declinedPasses: 0, nextPassMs: undefined });
   if (isSame && before.count === after.count) return;
   if (!isSame) release(state, key);
   if (!isSame && before) claims.precedences.delete(key);

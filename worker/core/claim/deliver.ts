@@ -1,5 +1,6 @@
 /** Turns held room into offers, despite filters and the offer cap, and books the answers. */
 
+import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import { add, resourcesFor, subtract } from "../../resources/algebra.ts";
 import { isMetered } from "../../resources/quantities.ts";
 import type { Resource, Resources } from "../../resources/resource.ts";
@@ -22,6 +23,8 @@ import { isFull, waitingOf } from "./standing.ts";
 
 /** How long launched instances are not claimed again, while the framework lowers its count. */
 const SERVED_MS = 5_000;
+/** Between two attempts of a claim to pass. It grows with each one that launches nothing. */
+const PASS_PAUSE_MS = { first: 500, longest: 3 * 3_600_000 };
 /** So many offers use up a turn's budget. Only a gang gets more at once. */
 export const DELIVERED_MAX = 100;
 
@@ -110,6 +113,10 @@ export function deliveryEnded(turn: Turn, offer: OfferRow): void {
   const { claimId, instances } = defined(offer.delivery, "the offer is a delivery");
   const key = claimKey(offer.frameworkId, claimId);
   const [claim, plan] = [tables.claim.get(key), tables.plan.get(key)];
+  if (offer.delivery?.isPassing) {
+    if (claim) passingEnded(turn, claim, claims.answers.get(offer.id));
+    return;
+  }
   // The offer may be that of an earlier claim with this id, or the first one of an agent.
   if (claim === undefined || plan === undefined || offer.seq < claim.seq || instances === 0) return;
   const offered = plan.offered - instances;
@@ -147,6 +154,30 @@ export function deliveryEnded(turn: Turn, offer: OfferRow): void {
   if (answer === undefined && claim.together) claims.toRescind.add(key);
 }
 
+/** The claim keeps its plan and its place, since other work of its size may have been meant. */
+function passingEnded(
+  { state, nowMs }: Turn,
+  claim: ClaimRow,
+  answer: "USED" | "DECLINED" | undefined,
+): void {
+  const { claims, tables } = state;
+  const { declinedPasses = 0, nextPassMs } = tables.plan.get(keyOf.claim(claim)) ?? {};
+  if (answer === undefined) claims.toRescind.add(keyOf.claim(claim));
+  if (answer === "USED") {
+    const isBuiltIn = builtInOfPrincipal(tables.framework.get(claim.frameworkId)?.principal);
+    updatePlan(state, claim, {
+      declinedPasses: 0,
+      nextPassMs: nowMs + (isBuiltIn ? PASS_PAUSE_MS.first : SERVED_MS),
+    });
+  } else if (nextPassMs === undefined) {
+    const pauseMs = Math.min(PASS_PAUSE_MS.longest, PASS_PAUSE_MS.first * 4 ** declinedPasses);
+    updatePlan(state, claim, {
+      declinedPasses: declinedPasses + (answer ? 1 : 0),
+      nextPassMs: nowMs + pauseMs,
+    });
+  }
+}
+
 /** A gang that has lost one offer cannot use the others. */
 export function rescindDelivery(turn: Turn, { frameworkId, id }: ClaimRow): void {
   for (const offer of turn.state.index.offersOfFramework(frameworkId))
@@ -166,6 +197,7 @@ export function planDue({ state, nowMs }: Turn, plan: PlanRow): void {
     ...(isDue(plan.pausedMs) && { pausedMs: undefined }),
     ...(isDue(plan.resumesMs) && { resumesMs: undefined }),
     ...(isDue(plan.nextEvictionMs) && { nextEvictionMs: undefined }),
+    ...(isDue(plan.nextPassMs) && { nextPassMs: undefined }),
     ...(isDue(plan.zoneWaitEndsMs) && { zoneWaitEndsMs: undefined, hasAwaitedZone: true }),
     ...(isDue(plan.stalledMs) && { stalledMs: isStalled ? nowMs + STALL_MS : undefined }),
   });

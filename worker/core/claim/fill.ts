@@ -8,7 +8,7 @@ import { add, common, equals, isEmpty, NO_RESOURCES, subtract } from "../../reso
 import type { Resources } from "../../resources/resource.ts";
 import { defined } from "../../std/assert.ts";
 import { allocationOf } from "../allocator/allocation.ts";
-import { isOrdinary, rescindOffer, rescindOffersOfAgent } from "../offer/offer.ts";
+import { isLoan, isOrdinary, rescindOffer, rescindOffersOfAgent } from "../offer/offer.ts";
 import type { HoldRow } from "../state/claim-rows.ts";
 import type { AgentRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -48,8 +48,8 @@ export function fill(turn: Turn, agentId: AgentId, exhausted: Set<string>): void
   if (agent === undefined) return;
   rescindLateBackfill(turn, agent);
   let pool = occupants.reduce((rest, { resources }) => without(rest, resources), agent.total);
-  for (const { resources, untilMs, contest } of index.offersOfAgent(agentId))
-    if (untilMs !== undefined || contest) pool = without(pool, resources);
+  for (const offer of index.offersOfAgent(agentId))
+    if (isLoan(offer) || offer.contest) pool = without(pool, offer.resources);
   const targets = holdsInOrder(state, agentId).map((hold, at, holds) => {
     const isIdle = claims.atLimit.size > 0 && waitsForLimit(state, hold);
     const room = common(pool, hold.wanted);

@@ -9,7 +9,7 @@ import { perAgentOf } from "../facts/claim.ts";
 import { isGpu } from "../facts/gpus.ts";
 import { noticeOf } from "../facts/role.ts";
 import { holdsResources } from "../facts/task.ts";
-import { isOrdinary } from "../offer/offer.ts";
+import { isLoan, isOrdinary } from "../offer/offer.ts";
 import { unitsIn } from "../preemption/units.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
@@ -95,7 +95,9 @@ function* checkPlan(state: MasterState, claim: ClaimRow, holds: readonly HoldRow
       yield { invariant: 8, fact: `the hold of ${key} on ${agentId} is not what it claims` };
       continue;
     }
-    for (const { id, untilMs, resources: lent } of state.index.offersOfAgent(agentId)) {
+    for (const { id, untilMs, resources: lent } of state.index
+      .offersOfAgent(agentId)
+      .filter(isLoan)) {
       const isNeeded = !isEmpty(common(subtract(wanted, resources), lent));
       const isFilled = !state.claims.toFill.has(agentId);
       if (claim.together && isNeeded && isFilled && untilMs !== undefined && untilMs > startMs)

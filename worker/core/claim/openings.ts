@@ -17,6 +17,7 @@ import { mismatchOf, strip } from "../allocator/capabilities.ts";
 import { isInService, machineOf } from "../facts/agent.ts";
 import { perAgentOf } from "../facts/claim.ts";
 import { takesWork } from "../facts/fleet.ts";
+import { wantsGpus } from "../facts/gpus.ts";
 import { lacksIn, strictIsolation } from "../facts/isolation.ts";
 import { admits, constraintsOf, storedConstraints } from "../facts/offer-constraints.ts";
 import { holdsResources } from "../facts/task.ts";
@@ -74,8 +75,8 @@ export function occupantsOf(
     const yields = claimKey(frameworkId, claimId) === seenBy;
     occupants.push({ resources, endMs: yields ? OVERDUE : NEVER, yields });
   }
-  for (const { resources, delivery } of index.offersOfAgent(agentId))
-    if (delivery) occupants.push({ resources, endMs: UNKNOWN, isOffer: true });
+  for (const { resources, delivery, untilMs = UNKNOWN } of index.offersOfAgent(agentId))
+    if (delivery) occupants.push({ resources, endMs: untilMs, isOffer: true });
   claims.work -= AGENT_WORK + OCCUPANT_WORK * occupants.length;
   return occupants.sort((a, b) => (a.endMs === b.endMs ? 0 : a.endMs < b.endMs ? 1 : -1));
 }
@@ -111,7 +112,7 @@ function withoutOfferedPorts(it: Occupant): Occupant {
 /** Every scan reads the rank of every hold, and a new key would have to be hashed each time. */
 const claimKeys = new WeakMap<HoldRow, string>();
 
-function claimKeyOf(hold: HoldRow): string {
+export function claimKeyOf(hold: HoldRow): string {
   let key = claimKeys.get(hold);
   if (key === undefined) {
     key = claimKey(hold.frameworkId, hold.claimId);
@@ -205,6 +206,8 @@ export class Fitter {
   readonly #size: readonly (readonly [kind: string, thousandths: number])[];
   /** The fewest instances on an agent, so that a large gang stays within `CLAIM_AGENTS_MAX`. */
   readonly #least: number;
+  /** The most on an agent. A claim for GPUs that holds for further instances packs those too. */
+  readonly #most: number;
   readonly #usable = new Map<Resources, Resources>();
   readonly #occupants = new Map<AgentId, readonly Occupant[]>();
   readonly #unused = new Map<string, number>();
@@ -224,6 +227,9 @@ export class Fitter {
     this.#framework = defined(state.tables.framework.get(claim.frameworkId), "it has a framework");
     this.#size = Object.entries(claim.resources);
     this.#least = claim.together ? Math.ceil(claim.count / CLAIM_AGENTS_MAX) : 1;
+    const catchUp =
+      wantsGpus(claim) && !claim.spread ? state.tables.plan.get(this.key)?.catchUp : undefined;
+    this.#most = perAgentOf(claim) ?? Math.max(claim.count, catchUp?.instances ?? 0);
   }
 
   /** Whether the claim and its framework accept the agent, whatever its state. */
@@ -280,7 +286,7 @@ export class Fitter {
   }
 
   #scalarFits(resources: Resources): number {
-    let count = perAgentOf(this.claim) ?? this.claim.count;
+    let count = this.#most;
     for (const [kind, each] of this.#size) {
       let sum = 0;
       for (const it of resources)

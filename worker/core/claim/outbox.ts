@@ -3,6 +3,7 @@
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { defined } from "../../std/assert.ts";
+import { least } from "../../std/least.ts";
 import { isWantedByEvictor } from "../allocator/evictors.ts";
 import { ANSWER_MS, CONTEST_ANSWER_MS } from "../offer/backoff.ts";
 import { makeOffer } from "../offer/offer.ts";
@@ -33,8 +34,12 @@ export class Outbox {
     const isWanted =
       terms.contest && isWantedByEvictor(this.#turn, { framework, role, agent, resources });
     const made = makeOffer(this.#turn, framework, role, agent, resources);
-    const endMs = terms.untilMs ?? nowMs + (terms.contest ? CONTEST_ANSWER_MS : ANSWER_MS);
-    const timeoutAtMs = Math.min(endMs, made.timeoutAtMs ?? endMs);
+    const timeoutAtMs = least([
+      made.timeoutAtMs,
+      terms.untilMs,
+      terms.contest && nowMs + CONTEST_ANSWER_MS,
+      terms.delivery && nowMs + ANSWER_MS,
+    ]);
     const offer = state.tables.offer.put({ ...made, ...terms, timeoutAtMs });
     const offers = this.#offers.get(frameworkId) ?? [];
     const message = offerToSend(state, offer, framework, agent);

@@ -6,6 +6,7 @@
  * completes even though the tasks that make room for it lower their roles' shares.
  */
 
+import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import type { AgentId } from "../../protocol/ids.ts";
 import {
   addQuantities,
@@ -18,7 +19,7 @@ import { topRole } from "../../resources/roles.ts";
 import { type Prng, prng } from "../../std/prng.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import type { OrderTerms, Shift } from "../allocator/use-order.ts";
-import { hasBegun } from "../facts/claim.ts";
+import { askedOf, hasBegun, unitOf } from "../facts/claim.ts";
 import { outranks } from "../facts/role.ts";
 import { holdsResources } from "../facts/task.ts";
 import type { Precedence } from "../state/claim-agenda.ts";
@@ -30,7 +31,7 @@ import type { Turn } from "../state/turn.ts";
 import { endMsOf, NEVER } from "./blockers.ts";
 import { personOf } from "./colleagues.ts";
 import { gpuClaimants, isGpuFirst, mayWantGpus, orderFor } from "./gpus.ts";
-import { STALL_MS, updatePlan } from "./plans.ts";
+import { REVIEW_INTERVAL_MS, STALL_MS, updatePlan } from "./plans.ts";
 import { isWithinGuarantee } from "./queue.ts";
 import { contendersOf, HOLDING_MAX } from "./slots.ts";
 
@@ -143,11 +144,12 @@ export function winPrecedence({ state, random }: Turn, claim: ClaimRow, agentId:
  * A claim that is the first of its size has precedence as soon as it has a plan. No task of its own
  * will leave room for it, so it could wait forever for a moment when its role's share is smallest.
  */
-export function reviewPrecedence({ state, random }: Turn, claim: ClaimRow): void {
+export function reviewPrecedence(turn: Turn, claim: ClaimRow): void {
+  const { state, random } = turn;
   const key = keyOf.claim(claim);
   const precedence = state.claims.precedences.get(key);
   if (precedence && !precedence.isFirstOfSize) return;
-  if (runsSameSize(state, claim)) {
+  if (!(precedence && hasKnownStart(turn, claim)) && runsSameSize(state, claim)) {
     // It may have launched on an ordinary offer since, which used up its precedence.
     state.claims.precedences.delete(key);
     if (!state.tables.plan.get(key)?.isRepeat) updatePlan(state, claim, { isRepeat: true });
@@ -156,6 +158,24 @@ export function reviewPrecedence({ state, random }: Turn, claim: ClaimRow): void
       isFirstOfSize: true,
       isFirm: precedence?.isFirm === true,
     });
+}
+
+/**
+ * Whether the claim stands for one run whose start may have been shown. What its client launches
+ * meanwhile is other work, such as backfill, which must not cost it that start.
+ */
+function hasKnownStart(
+  { state: { claims, index, tables }, nowMs }: Turn,
+  claim: ClaimRow,
+): boolean {
+  const key = keyOf.claim(claim);
+  return (
+    claims.starts.get(key) !== undefined &&
+    askedOf(claim).most === unitOf(claim) &&
+    builtInOfPrincipal(tables.framework.get(claim.frameworkId)?.principal) !== undefined &&
+    // A new plan may have got precedence only because the client's last launch was under way.
+    index.holdsOfClaim(key).some(({ placedMs }) => placedMs + REVIEW_INTERVAL_MS < nowMs)
+  );
 }
 
 /**

@@ -157,8 +157,8 @@ function withPrecedence({ claims, tables }: MasterState, queue: Entry[]): readon
       const other = queue[at] ?? own;
       if (isInEarlierTier(queue, other, own)) break;
       // A claim of its own client may have passed it on the way past another client's.
-      if (other.client === own.client ? other.passesOwn < own.passesOwn : !ahead.has(other.client))
-        to = at;
+      const lead = own.passesOwn - other.passesOwn || other.claim.position - own.claim.position;
+      if (other.client === own.client ? lead > 0 : !ahead.has(other.client)) to = at;
     }
     queue.splice(to, 0, ...queue.splice(from, 1));
   }

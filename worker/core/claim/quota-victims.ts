@@ -174,7 +174,7 @@ function surplusOf(
   return surplus;
 }
 
-function countedIn({ allocation }: MasterState, rows: readonly Holder[]): Quantities {
+export function countedIn({ allocation }: MasterState, rows: readonly Holder[]): Quantities {
   return meteredIn(rows.flatMap((row) => allocation.counted(row).resources));
 }
 

@@ -85,6 +85,26 @@ export class Rivals {
     );
   }
 
+  /** Whether a claim in the queue may yet take this claim's room, apart from winning a contest. */
+  mayBeDisplaced(claim: ClaimRow): boolean {
+    const { claims, tables } = this.#state;
+    const key = keyOf.claim(claim);
+    const queue = [...claims.ranks.keys()];
+    // An earlier holder may move to its room, and a third claim take the room that this leaves.
+    if (queue.length > 2 && this.holdersBefore(claim).length > 0) return true;
+    const numberOf = (it: string): number => claims.precedences.get(it)?.number ?? Infinity;
+    const isOfOther = (it: string): boolean =>
+      clientKey(tables.claim.get(it) ?? claim) !== clientKey(claim);
+    // An older precedence goes first again as soon as it passes one more client.
+    const mayReturn = (it: string): boolean =>
+      numberOf(it) < numberOf(key) &&
+      !outranks(this.#state, claim.role, tables.claim.get(it)?.role ?? "");
+    const isEarlierOwn = (it: string): boolean =>
+      !isOfOther(it) && (tables.claim.get(it) ?? claim).position < claim.position;
+    const later = isWithinGuarantee(this.#state, claim) ? [] : queue.slice(queue.indexOf(key) + 1);
+    return queue.some(isOfOther) && later.some((it) => mayReturn(it) || isEarlierOwn(it));
+  }
+
   /**
    * Whether a client that wants more may yet be offered the claim's held resources. Without
    * precedence that can be anybody, because a share falls whenever a task ends.
@@ -109,6 +129,13 @@ export class Rivals {
           (mayEnd && !(usesNothing && it.role === claim.role))) &&
         !outranks(state, claim.role, it.role),
     );
+    // A claim that lacks room behind this one would find it in front.
+    const crowded = new Set(
+      [...state.claims.ranks.keys()]
+        .filter((key) => state.tables.plan.get(key)?.obstacle?.type === "NO_ROOM")
+        .map((key) => clientKey(state.tables.claim.get(key) ?? claim)),
+    );
+    if (others.some((it) => crowded.has(clientKey(it)))) return true;
     return this.#firstWanting(others, claim) !== undefined;
   }
 

@@ -7,6 +7,7 @@ import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";
 import { goesOnCatchingUp, hasSomeRoom } from "./catch-up.ts";
+import { inFillOrder } from "./fill-order.ts";
 import { domainOf, fitsOneRegion, isLocal, select, shortlist, spans } from "./locality.ts";
 import { countOf, Fitter } from "./openings.ts";
 import { instancesOf, neededBy, placeClaim, scoredOpenings, takesFewer } from "./place.ts";
@@ -99,8 +100,8 @@ export function scan(turn: Turn, first: ClaimRow): void {
   const { key } = fitter;
   const aim = claims.stalled.has(key) ? "AROUND" : "SOONEST";
   const needed = neededBy(state, first);
-  const start = { key, agents: tables.agent.rows(), at: 0, found: [] };
-  const walk = claims.scan?.key === key ? claims.scan : start;
+  const resumed = claims.scan?.key === key ? claims.scan : undefined;
+  const walk = resumed ?? { key, agents: inFillOrder(state, first), at: 0, found: [] };
   claims.work -= CLAIM_WORK;
   const found = [...walk.found];
   const freeByZone = new Map<string, number>();
@@ -143,7 +144,7 @@ export function scan(turn: Turn, first: ClaimRow): void {
   if (isPart && instancesOf(state.index.holdsOfClaim(key)) < needed) claims.foundNoPlan(key);
   if (obstacle === undefined || claims.starts.has(key)) return;
   const isOutdated = obstacle.type === "NO_ROOM" && countOf(best) === needed;
-  if (isOutdated && walk !== start) return;
+  if (isOutdated && resumed) return;
   claims.foundNoPlan(key);
   if (obstacle.type === "NO_ROOM") claims.openings.set(key, [...new Set(agentIds)]);
   if (isFinal(obstacle)) claims.queueChanged();

@@ -35,6 +35,7 @@ import { deliverKept, noteKept } from "./kept-offers.ts";
 import { countOf, Fitter } from "./openings.ts";
 import { Outbox } from "./outbox.ts";
 import { reviewPartialPlans } from "./partial.ts";
+import { beginPassing, passNext, passSoon } from "./pass.ts";
 import { capsBesideReclaimers, instancesOf, neededBy, placeClaim, takesFewer } from "./place.ts";
 import {
   applyBackoff,
@@ -51,6 +52,7 @@ import { drawTicket, queueOf, readPositions } from "./queue.ts";
 import { meteredOf, type Promised, promise, promisedBefore, quotaObstacle } from "./quota.ts";
 import { nextToScan, scan, survey } from "./search.ts";
 import { HOLDING_MAX, holdersOf, surplusOf } from "./slots.ts";
+import { timeStall } from "./stall.ts";
 import { DISCONNECTED_HOLD_MS, pauseOf, readyMsOf, waitingOf } from "./standing.ts";
 import { restorePrecedence, storePrecedence } from "./stored-precedence.ts";
 import { followTurnover } from "./turnover.ts";
@@ -148,7 +150,7 @@ class Planner {
   hasWork(): boolean {
     const { toSurvey, survey, toFill, toMoveTo, toDeliver, toLend, capped, isQuotaFreed } =
       this.#claims;
-    const { toPreemptFor, toContest, toDeliverKept } = this.#claims;
+    const { toPreemptFor, toContest, toDeliverKept, toPass } = this.#claims;
     const sets = [
       toSurvey,
       toFill,
@@ -158,6 +160,7 @@ class Planner {
       toPreemptFor,
       toContest,
       toDeliverKept,
+      toPass,
     ];
     if (survey || sets.some(({ size }) => size > 0) || (isQuotaFreed && capped.size > 0))
       return true;
@@ -204,7 +207,12 @@ class Planner {
       claims.retryDueMs = undefined;
       claims.scan = undefined;
       claims.allMayFindPlans();
-    } else return false;
+    }
+    // 14. Offer idle room to the next claim that would delay no earlier one.
+    else if (claims.toPass.size > 0) passNext(turn, this.#outbox);
+    // 15. List the claims for step 14.
+    else if ((claims.passDueMs ?? Infinity) <= turn.nowMs) beginPassing(turn);
+    else return false;
     return true;
   }
 
@@ -242,6 +250,7 @@ class Planner {
   #order(): void {
     const [state, claims, { nowMs }] = [this.#state, this.#claims, this.#turn];
     claims.queueDueMs = undefined;
+    passSoon(this.#turn);
     forgetFinished(state, nowMs);
     reviewLimits(state);
     this.#compareShares();
@@ -340,7 +349,9 @@ class Planner {
     claims.work -= 2 * holds.length;
     claims.toDeliver.add(key);
     noteKept(this.#state, key);
+    timeStall(this.#turn, claim, startMs);
     if (startMs === claims.starts.get(key)) return;
+    passSoon(this.#turn);
     claims.starts.set(key, startMs);
     for (const { agentId } of holds) {
       const isLent = index.offersOfAgent(agentId).some(({ untilMs }) => untilMs !== undefined);

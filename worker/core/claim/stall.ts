@@ -1,6 +1,6 @@
 /**
- * Pauses a claim that keeps resources idle while its blockers may not end within a day. A paused
- * claim stays in the queue, but is planned only on room that is free, or will be within a day.
+ * Pauses a claim that keeps resources idle while its blockers may not end within two weeks. A
+ * paused claim stays in the queue, but is planned only on room that is free, or will be by then.
  */
 
 import { isEmpty } from "../../resources/algebra.ts";
@@ -9,11 +9,20 @@ import type { Opening } from "../state/claim-agenda.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
-import { isDistant } from "./blockers.ts";
+import { isDistant, UNKNOWN } from "./blockers.ts";
 import { release, STALL_MS, updatePlan } from "./plans.ts";
 import { drawTicket } from "./queue.ts";
 
 const LONGEST_PAUSE_MS = 24 * 3_600_000;
+
+/** A claim cannot stall before its known start, and an hourly check would keep the master awake. */
+export function timeStall({ state, nowMs }: Turn, claim: ClaimRow, startMs = UNKNOWN): void {
+  const known = state.tables.plan.get(keyOf.claim(claim))?.stalledMs;
+  if (known === undefined) return;
+  const isComing = startMs > nowMs + STALL_MS && !isDistant(startMs, nowMs);
+  const stalledMs = isComing ? startMs + STALL_MS : Math.min(known, nowMs + STALL_MS);
+  if (stalledMs !== known) updatePlan(state, claim, { stalledMs });
+}
 
 /** `best` is the stalled claim's best plan. It may move to other unknown blockers once. */
 export function pauseIfStuck(

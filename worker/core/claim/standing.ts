@@ -34,7 +34,7 @@ export type ClaimStatus =
   | { readonly state: "NEVER_FITS"; readonly obstacle: ClaimObstacle }
   /** It holds nothing until its framework subscribes, revives the role, or has waited a while. */
   | { readonly state: "PAUSED"; readonly cause: "DISCONNECTED" | "SUPPRESSED" | "DECLINED" }
-  /** It has stalled, and until `resumesMs` waits for no task that may run for over a day. */
+  /** It has stalled, and until `resumesMs` waits for no task that may run for over two weeks. */
   | { readonly state: "PAUSED"; readonly cause: "STALLED"; readonly resumesMs: number };
 
 /** At most one of the two is set, and neither without holds. */
@@ -99,6 +99,8 @@ export function outlookOf(
   // Each separate instance needs precedence anew, unless tasks are preempted for all at once.
   const isLastInstance = claim.together || waiting === 1 || state.index.hasVictims(key);
   const isContested =
+    claim.mayYield ||
+    rivals.mayBeDisplaced(claim) ||
     holds.some((hold) => leavesRoomOpen(state, hold)) ||
     (readyMs <= nowMs && holds.some((hold) => isBesideSpareWork(state, hold))) ||
     rivals.mayBePassed(claim, { isLastInstance }) ||

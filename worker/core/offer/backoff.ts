@@ -64,6 +64,8 @@ export function countAnswer(turn: Turn, offer: OfferRow, answer: "USED" | "DECLI
   const { backoffs } = state.claims;
   const key = clientKey(offer);
   const { declines = 0, pausedMs = 0 } = backoffOf(turn, offer) ?? {};
+  // A framework may decline to pass without losing its holds, unless it keeps others waiting.
+  if (offer.delivery?.isPassing && nowMs < offer.createdMs + CONTEST_ANSWER_MS) return;
   // The offers of one delivery count once.
   if (answer === "DECLINED" && nowMs < pausedMs) return;
   backoffs.delete(key);

@@ -76,13 +76,14 @@ function withTerms(
   framework: FrameworkRow,
 ): mesos.Offer {
   const { delivery, untilMs } = offer;
-  if (untilMs !== undefined)
-    return { ...message, rimrock_terms: { until_seconds: untilMs / 1_000 } };
+  const deadline = untilMs !== undefined && { until_seconds: untilMs / 1_000 };
+  if (deadline && !delivery) return { ...message, rimrock_terms: deadline };
   const isBelowShare = runsBatchWork(framework) && state.allocation.isBelowShare(offer);
   const terms = delivery
     ? {
         claim_id: delivery.claimId,
         claim_offers: delivery.offers,
+        ...deadline,
         ...(delivery.isKept && { kept: true }),
       }
     : isLent(state, offer) && { guarantee_lent: true };

@@ -49,6 +49,11 @@ export function isOrdinary({ delivery, untilMs, contest }: OfferRow): boolean {
   return delivery === undefined && untilMs === undefined && contest === undefined;
 }
 
+/** Whether it lends held room to any work that ends in time, and may be rescinded. */
+export function isLoan({ delivery, untilMs }: OfferRow): boolean {
+  return untilMs !== undefined && delivery === undefined;
+}
+
 /** Takes back an offer that became void for a reason other than its framework's own call. */
 export function rescindOffer(turn: Turn, offer: OfferRow): void {
   turn.state.tables.offer.delete(offer.id);

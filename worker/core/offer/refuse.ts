@@ -37,12 +37,7 @@ export function addFilter(turn: Turn, offer: OfferRow, refusal: Refusal): void {
   // Kept resources were offered for one claim only, so the framework's other work may want them.
   if (isEmpty(refusal.refused) || offer.delivery?.isKept) return;
   const { filters, allocation, shared } = turn.state;
-  const { cause } = refusal;
-  // Whoever declines a backfill offer may still want the same resources without a deadline.
-  const durationMs = Math.min(
-    refusal.durationMs,
-    offer.untilMs ? DEFAULT_REFUSE_MS : MAX_REFUSE_MS,
-  );
+  const [{ cause, durationMs }, { untilMs }] = [refusal, offer];
   const agent = allocation.slotOf(offer.agentId);
   const refused = shared.resources(refusal.refused);
   const askedMs = turn.nowMs + durationMs;
@@ -50,10 +45,13 @@ export function addFilter(turn: Turn, offer: OfferRow, refusal: Refusal): void {
   if (cause === "DECLINED" && hasRecentDecline(turn, filters.of(offer, agent))) {
     filters.add(offer, agent, brake(turn, { cause, blocksAll: true }));
   }
+  // Deadlines keep changing, so only the last refusal of a backfill offer is kept.
   const isRedundant = ({ terms, refused: older }: Filter): boolean =>
-    !terms.blocksAll && terms.expiresAtMs <= expiresAtMs && contains(refused, older);
+    untilMs
+      ? terms.untilMs !== undefined
+      : !terms.blocksAll && terms.expiresAtMs <= expiresAtMs && contains(refused, older);
   filters.remove(offer, agent, isRedundant);
-  const terms = { cause, createdMs: turn.nowMs, expiresAtMs, blocksAll: false };
+  const terms = { cause, createdMs: turn.nowMs, expiresAtMs, blocksAll: false, untilMs };
   filters.add(offer, agent, { terms, refused });
 }
 

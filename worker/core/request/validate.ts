@@ -162,23 +162,27 @@ export function readClaim(claim: sharing.Claim): Result<AskedClaim, string> {
     ...(ports.length > 0 && { ports }),
     ...(per_agent !== undefined && { perAgent: per_agent }),
     ...(together && { together }),
-    ...(together && claim.spread && { spread: true }),
+    ...(claim.spread && { spread: true }),
     ...(constraints.value !== undefined && { constraints: constraints.value }),
     ...(agents.length > 0 && { agents }),
     ...(avoided_agents.length > 0 && { avoidedAgents: avoided_agents }),
     ...(abilities.length > 0 && { abilities: known.value }),
     ...(limit_seconds !== undefined && { limitMs: Math.ceil(limit_seconds * 1_000) }),
+    ...(claim.backfill_seconds && { backfillMs: Math.ceil(claim.backfill_seconds * 1_000) }),
+    ...(claim.may_yield && { mayYield: true }),
   });
 }
 
 function checkNumbers(claim: sharing.Claim): string | undefined {
-  const { count = 1, per_agent, together, limit_seconds: limit } = claim;
+  const { count = 1, per_agent, together, limit_seconds, backfill_seconds } = claim;
   for (const [field, value = 1] of Object.entries({ count, per_agent })) {
     if (!Number.isInteger(value) || value < 1 || value > CLAIM_COUNT_MAX)
       return `has ${field} ${value}; use a whole number from 1 to ${formatNumber(CLAIM_COUNT_MAX)}`;
   }
-  if (limit !== undefined && !(limit > 0 && limit <= CLAIM_LIMIT_SECONDS_MAX))
-    return `has limit_seconds ${limit}; use a number above 0 and up to 10 years, or omit it`;
+  for (const [field, limit = 1] of Object.entries({ limit_seconds, backfill_seconds })) {
+    if (!(limit > 0 && limit <= CLAIM_LIMIT_SECONDS_MAX))
+      return `has ${field} ${limit}; use a number above 0 and up to 10 years, or omit it`;
+  }
   const agents = Math.ceil(count / (per_agent ?? count));
   if (!together || agents <= CLAIM_AGENTS_MAX) return undefined;
   return `needs ${formatNumber(agents)} agents at once, but a gang may use at most ${formatNumber(CLAIM_AGENTS_MAX)}; lower count or raise per_agent`;

@@ -95,6 +95,8 @@ export class ClaimAgenda {
   survey: Walk<{ readonly agents: number; readonly instances: number }> | undefined;
   /** When the claims in `tried` may look again. */
   retryDueMs: number | undefined;
+  /** When to look for claims that can pass earlier ones; see `claim/pass.ts`. */
+  passDueMs: number | undefined;
   /** Something was freed since `capped` was last looked at. */
   isQuotaFreed = false;
   /** No turn has seen a claim yet. */
@@ -116,6 +118,8 @@ export class ClaimAgenda {
   toRescind = new Set<string>();
   /** Claims that may be able to use what is kept for them. */
   toDeliverKept = new Set<string>();
+  /** Claims that may be able to pass, in order. */
+  toPass = new Set<string>();
   /** Claims that found no plan, and need not look again until there may be more room. */
   tried = new Set<string>();
   /** Claims that have held for an hour without progress. */
@@ -213,7 +217,13 @@ export class ClaimAgenda {
   /** When the planner needs a turn, provided that there are claims. */
   wakeAtMs(): number | undefined {
     if (this.hasWork) return 0;
-    return least([this.queueDueMs, this.shapeDueMs, this.preemptDueMs, this.retryDueMs]);
+    return least([
+      this.queueDueMs,
+      this.shapeDueMs,
+      this.preemptDueMs,
+      this.retryDueMs,
+      this.passDueMs,
+    ]);
   }
 
   /** For what-if. */

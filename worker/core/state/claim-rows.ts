@@ -25,6 +25,10 @@ export interface ClaimRow extends Row {
   readonly asked?: { readonly count: number; readonly most: number; readonly isNarrowed?: true };
   /** Instances of the same size that the framework's other work waits for. */
   readonly similar?: number | undefined;
+  /** The shortest time limit of all that work. Its framework accepts deliveries with a deadline. */
+  readonly backfillMs?: number;
+  /** Its framework may yet put other waiting work first. */
+  readonly mayYield?: true;
   /** Thousandths, for each instance. */
   readonly resources: Quantities;
   /** The host ports of each instance; 0 stands for any. With a fixed one, `perAgent` is 1. */
@@ -33,7 +37,7 @@ export interface ClaimRow extends Row {
   readonly perAgent?: number;
   /** A gang: it is offered only when all instances fit. */
   readonly together?: true;
-  /** The gang need not stay in one region or zone; see `claim/locality.ts`. */
+  /** It does not pack GPU machines. A gang need not stay in one region (`claim/locality.ts`). */
   readonly spread?: true;
   /** OfferConstraints for its role as wire JSON, known to be valid. */
   readonly constraints?: string;
@@ -111,6 +115,8 @@ export interface Delivery {
   readonly offers: number;
   /** The room was kept for the claim; see `kept-rows.ts`. */
   readonly isKept?: true;
+  /** The room is not from the claim's plan, which stays as it is; see `claim/pass.ts`. */
+  readonly isPassing?: true;
 }
 
 /** Why a claim holds nothing. Amounts are thousandths. */
@@ -180,6 +186,9 @@ export interface PlanRow extends Row {
   readonly pausedMs?: number | undefined;
   /** While it holds: when to look for other agents, unless it makes progress first. */
   readonly stalledMs?: number | undefined;
+  /** When it may pass earlier claims again, and how often in a row that has launched nothing. */
+  readonly nextPassMs?: number | undefined;
+  readonly declinedPasses?: number;
   /** Since its last launch: how often it has stalled with idle holds, and was paused for that. */
   readonly stalls?: number;
   readonly pauses?: number;

@@ -20,12 +20,23 @@ export interface FilterTerms {
   readonly expiresAtMs: number;
   /** Withholds the whole agent, whatever is free (decision 6). */
   readonly blocksAll: boolean;
+  /** The deadline of a refused backfill offer. The client may want its resources for longer. */
+  readonly untilMs?: number | undefined;
 }
 
 export interface Filter {
   readonly terms: FilterTerms;
   /** The client is not offered these resources, or any part of them. */
   readonly refused: Resources;
+}
+
+/** Whether the filter covers an offer of these resources with this deadline. */
+export function refuses(
+  { terms, refused }: Filter,
+  resources: Resources,
+  untilMs = Infinity,
+): boolean {
+  return untilMs <= (terms.untilMs ?? Infinity) && contains(refused, resources);
 }
 
 interface SharedFilter extends Filter {
@@ -77,11 +88,16 @@ export class Filters {
   }
 
   /** The filter that withholds `resources` from the client the longest, if any does. */
-  matching(client: Client, agent: number, resources: Resources): Filter | undefined {
+  matching(
+    client: Client,
+    agent: number,
+    resources: Resources,
+    untilMs?: number,
+  ): Filter | undefined {
     let longest: Filter | undefined;
     for (const filter of this.of(client, agent)) {
       if (longest !== undefined && longest.terms.expiresAtMs >= filter.terms.expiresAtMs) continue;
-      if (filter.terms.blocksAll || contains(filter.refused, resources)) longest = filter;
+      if (filter.terms.blocksAll || refuses(filter, resources, untilMs)) longest = filter;
     }
     return longest;
   }
@@ -171,7 +187,7 @@ export class Filters {
 
   /** Calls within a second share terms that end together; these then date from the last call. */
   #share(owner: ClientFilters, wanted: FilterTerms): SharedTerms {
-    const { cause, createdMs, expiresAtMs, blocksAll } = wanted;
+    const { cause, createdMs, expiresAtMs, blocksAll, untilMs } = wanted;
     const at = kindOf(wanted);
     const newest = owner.newestTerms[at];
     const previousMs = newest?.createdMs ?? 0;
@@ -179,12 +195,13 @@ export class Filters {
       owner.newestTerms[at] = newest;
       if (newest !== undefined) newest.createdMs = previousMs;
     });
-    const isEqual = newest?.cause === cause && newest.expiresAtMs === expiresAtMs;
+    const isEqual =
+      newest?.cause === cause && newest.expiresAtMs === expiresAtMs && newest.untilMs === untilMs;
     if (isEqual && (at === BACKOFF || createdMs - previousMs < MIN_REFUSE_MS)) {
       newest.createdMs = createdMs;
       return newest;
     }
-    const terms = { cause, createdMs, expiresAtMs, blocksAll, owner, uses: 0, agents: [] };
+    const terms = { cause, createdMs, expiresAtMs, blocksAll, untilMs, owner, uses: 0, agents: [] };
     owner.newestTerms[at] = terms;
     owner.newest[at]?.clear();
     return terms;

@@ -44,6 +44,7 @@ const dueMs: { readonly [T in TableName]?: (row: Rows[T]) => number | undefined 
       row.servedMs,
       row.pausedMs,
       row.stalledMs,
+      row.nextPassMs,
       row.resumesMs,
       row.zoneWaitEndsMs,
       row.nextEvictionMs,

@@ -30,10 +30,11 @@ export class Batches {
     const backfill = new Map<number, mesos.Offer[]>();
     const deliveries = new Map<string, readonly mesos.Offer[]>();
     const kept = new Map<string, readonly mesos.Offer[]>();
+    const passing: Batch[] = [];
     for (const offer of arrived) {
       const terms = offer.rimrock_terms ?? {};
       const { claim_id: id, claim_offers: count = 1, until_seconds } = terms;
-      if (until_seconds !== undefined) {
+      if (until_seconds !== undefined && id === undefined) {
         const same = backfill.get(until_seconds) ?? [];
         backfill.set(until_seconds, same);
         same.push(offer);
@@ -44,7 +45,9 @@ export class Batches {
         this.#partial.set(id, partial);
         if (partial.offers.push(offer) < count) continue;
         this.#partial.delete(id);
-        deliveries.set(id, [...(deliveries.get(id) ?? []), ...partial.offers]);
+        if (until_seconds === undefined)
+          deliveries.set(id, [...(deliveries.get(id) ?? []), ...partial.offers]);
+        else passing.push({ ...batchOf(id, partial.offers), untilMs: until_seconds * 1_000 });
       }
     }
     // A delivery on several agents may be a gang's. If it were merged with an ordinary offer, which
@@ -64,10 +67,10 @@ export class Batches {
         untilMs: seconds * 1_000,
         deliveries: new Map(),
       }));
-    const own = Array.from(kept, ([id, same]): Batch => {
-      return { offers: same, deliveries: new Map([[id, same]]), isKept: true };
-    });
-    return [...own, ...(deliveries.size > 0 ? [usual, ...timed] : [...timed, usual]), ...rest];
+    const own = Array.from(kept, ([id, same]): Batch => ({ ...batchOf(id, same), isKept: true }));
+    const middle =
+      deliveries.size > 0 ? [usual, ...passing, ...timed] : [...passing, ...timed, usual];
+    return [...own, ...middle, ...rest];
   }
 
   /** The rest of its delivery is of no use either. */
@@ -93,6 +96,10 @@ export class Batches {
   clear(): void {
     this.#partial.clear();
   }
+}
+
+function batchOf(claimId: string, offers: readonly mesos.Offer[]): Batch {
+  return { offers, deliveries: new Map([[claimId, offers]]) };
 }
 
 /** The other offers. Their deliveries are complete without the removed ones. */

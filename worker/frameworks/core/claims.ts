@@ -23,6 +23,8 @@ import type { Turn } from "./turn.ts";
 export const CLAIM_AFTER_MS = 5_000;
 /** One for each size. The later ones count if the earlier ones can never fit. */
 const CLAIMS_PER_ROLE = 8;
+/** A gang needs a claim to backfill, so further sizes of gangs have one too. */
+const CLAIMS_WITH_GANGS = 64;
 /** Beyond so many instances of a size, further arrivals are reported once in `CLAIM_AFTER_MS`. */
 const EXACT_ARRIVALS = 4;
 const CLAIMS_MAX = 256;
@@ -68,6 +70,8 @@ interface Standing {
   readonly id: string;
   /** Agents where resources were held for it, and it could not use them. */
   readonly avoided?: Avoided | undefined;
+  /** Its work was last stated with the place FIRM. */
+  readonly isFirm?: true;
 }
 
 interface Avoided {
@@ -82,6 +86,7 @@ interface Size {
   isDue: boolean;
   /** The instances of the rest. */
   others: number;
+  shortestSeconds?: number | undefined;
 }
 
 export class Claims {
@@ -101,6 +106,14 @@ export class Claims {
 
   has(id: string): boolean {
     return this.#standing.has(id);
+  }
+
+  ids(): Iterable<string> {
+    return this.#standing.keys();
+  }
+
+  isFirm(id: string): boolean {
+    return this.#standing.get(id)?.isFirm === true;
   }
 
   nextDueMs(): number | undefined {
@@ -139,7 +152,7 @@ export class Claims {
       untilMs: nowMs + Math.min(AVOID_MS * 2 ** times, AVOID_MAX_MS),
       times: times + 1,
     };
-    this.#standing.set(id, { id, avoided });
+    this.#standing.set(id, { ...this.#standing.get(id), id, avoided });
     this.#pausedUntilMs = 0;
   }
 
@@ -171,7 +184,7 @@ export class Claims {
       lengthLeft -= length;
       claims.push(claim);
       authors.push(author);
-      standing.push(avoided ? { id, avoided } : { id });
+      standing.push(standingOf(each, avoided));
     }
     const firsts: sharing.Claim[] = [];
     for (const each of everyAgent) {
@@ -215,9 +228,9 @@ export class Claims {
       return atMs <= nowMs;
     };
     for (const each of pending) {
-      const { id, needs, sinceMs, together, limitSeconds } = each;
+      const { id, needs, sinceMs, together, shortestSeconds = each.limitSeconds } = each;
       items++;
-      if (limitSeconds !== undefined && !backfillRoles.has(needs.role) && isDue(sinceMs))
+      if (shortestSeconds !== undefined && !backfillRoles.has(needs.role) && isDue(sinceMs))
         backfillRoles.add(needs.role);
       // Spare CPUs are offered only with free memory, so its own hold could keep it from them.
       if (needs.spare) continue;
@@ -228,7 +241,8 @@ export class Claims {
         kept.set(needs.role, (kept.get(needs.role) ?? 0) + 1);
         continue;
       }
-      if (sizes.size - (kept.get(needs.role) ?? 0) >= CLAIMS_PER_ROLE && !this.has(id)) continue;
+      const most = together ? CLAIMS_WITH_GANGS : CLAIMS_PER_ROLE;
+      if (sizes.size - (kept.get(needs.role) ?? 0) >= most && !this.has(id)) continue;
       const shape = shapeOf(needs);
       const size = `${together && each.count} ${each.perAgent} ${each.agents} ${shape}`;
       const stalledMs = Math.max(sinceMs, this.#launchedMs.get(shape) ?? 0);
@@ -247,18 +261,16 @@ export class Claims {
         entry.others += each.count + (each.backlog ?? 0);
         if (each.backlog) counted.add(id);
       }
+      entry.others += each.similar ?? 0;
+      // A single instance finds lent room through offers, so only its own limit counts.
+      entry.shortestSeconds = together
+        ? least([entry.shortestSeconds, shortestSeconds])
+        : entry.first.limitSeconds;
       // Work that overtakes a claim of its own size takes it over, so nothing is released.
       entry.isDue ||= this.has(id);
       sizes.set(size, entry);
     }
-    const ranked = [...firsts.values()].flatMap((sizes) =>
-      [...sizes.values()].filter((it) => it.isDue).map((it, rank) => ({ ...it, rank })),
-    );
-    let left = CLAIMS_MAX;
-    const chosen = ranked
-      .sort((a, b) => a.rank - b.rank)
-      .filter(({ first }) => first.isKept || left-- > 0)
-      .map(({ first, others }) => ({ ...first, similar: others }));
+    const chosen = byRank([...firsts.values()]);
     return { chosen, backfillRoles: [...backfillRoles].sort(), items, dueMs };
   }
 
@@ -294,6 +306,26 @@ export class Claims {
       authors: [...authors, ...demand.authors],
     });
   }
+}
+
+/** Each role's first claim, then each one's second, and so on. */
+function byRank(roles: readonly ReadonlyMap<string, Size>[]): Pending[] {
+  const ranked = roles.flatMap((sizes) => {
+    const all = [...sizes.values()];
+    return all
+      .filter((it) => it.isDue)
+      .map(({ first, others, shortestSeconds }, rank) => {
+        // Earlier work that is not due yet will make its claim later.
+        const place = all[rank]?.first === first ? first.place : "OPEN";
+        return { ...first, similar: others, shortestSeconds, place, rank };
+      });
+  });
+  let left = CLAIMS_MAX;
+  return ranked.sort((a, b) => a.rank - b.rank).filter(({ isKept }) => isKept || left-- > 0);
+}
+
+function standingOf({ id, place }: Pending, avoided: Avoided | undefined): Standing {
+  return { id, ...(avoided && { avoided }), ...(place === "FIRM" && { isFirm: true }) };
 }
 
 function lasting(avoided: Avoided | undefined, nowMs: number): Avoided | undefined {

@@ -16,7 +16,10 @@ export function placeGang(
   { pending, count }: { readonly pending: Pending; readonly count: number },
 ): readonly Placement[] {
   if (pending.needs.placement === "spread" || count === 1) return placer.all(count) ?? [];
-  const delivered = batch.deliveries.get(pending.id) ?? [];
+  // A delivery with a deadline may be meant for a shorter gang than the claim's own.
+  const isPassing =
+    batch.untilMs !== undefined && batch.deliveries.size > 0 && batch.offers.length <= count;
+  const delivered = batch.deliveries.get(pending.id) ?? (isPassing ? batch.offers : []);
   const regions = new Set(delivered.map((offer) => siteOf(offer).region ?? homeRegion));
   if (regions.size > 1) return placer.close(count, "CLUSTER") ?? [];
   // Ordinary offers may come in several batches, and the first ones may lack part of a free zone.

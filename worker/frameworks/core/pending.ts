@@ -47,6 +47,13 @@ export interface Pending {
   readonly perAgent?: number | undefined;
   /** The time limit of its tasks, with the grace period. Only work that has one may backfill. */
   readonly limitSeconds?: number | undefined;
+  /** The shortest such limit among it and the work in `similar`. */
+  readonly shortestSeconds?: number | undefined;
+  /**
+   * FIRM: it stays first in its role, unless work with a higher priority arrives. OPEN: other work
+   * that is waiting may yet go first. Without either, the order depends only on what arrives.
+   */
+  readonly place?: "FIRM" | "OPEN" | undefined;
   /** When all of it is stopped, whether it has started or not. */
   readonly deadlineMs?: number | undefined;
   /** When a retry set that deadline. */
@@ -131,17 +138,22 @@ export function claimOf(
     ports: claimedPorts(needs),
     per_agent: perAgent <= CLAIM_COUNT_MAX ? perAgent : undefined,
     together: together || undefined,
-    spread: (together && needs.placement === "spread") || undefined,
+    spread: needs.placement === "spread" || undefined,
     constraints: isShort ? constraints : undefined,
     agents: usable,
     avoided_agents:
       avoidedAgents.length > 0 ? avoidedAgents.slice(0, LISTED_AGENTS_MAX).sort() : undefined,
     abilities: abilitiesOf(needs, hasFleets),
-    limit_seconds:
-      limitSeconds > 0 && limitSeconds <= CLAIM_LIMIT_SECONDS_MAX ? limitSeconds : undefined,
+    limit_seconds: validLimit(limitSeconds),
+    backfill_seconds: validLimit(pending.shortestSeconds),
+    may_yield: pending.place === "OPEN" || undefined,
     backlog: Math.min(pending.backlog ?? 0, BACKLOG_MAX) || undefined,
     similar: Math.min(pending.similar ?? 0, BACKLOG_MAX) || undefined,
   });
+}
+
+function validLimit(seconds = Infinity): number | undefined {
+  return seconds > 0 && seconds <= CLAIM_LIMIT_SECONDS_MAX ? seconds : undefined;
 }
 
 /** Only the machines of fleets lack "volumes", and an older master would reject that name. */

@@ -37,6 +37,8 @@ export interface Queue<Item> {
   readonly isLazy?: boolean;
   /** Orders the items of spare work. Without it, they keep their order. */
   orderForSpare?(items: readonly Item[]): Iterable<Item>;
+  /** No item with the same size and at least the same time limit can use this batch any more. */
+  skipSimilar?(item: Item): void;
   /** As the hook `wishes` states it. */
   pendingOf(item: Item): Pending;
   /** Called only if the item may fit. Undefined: it is no longer pending. */
@@ -92,11 +94,12 @@ export function launchQueue<Item>(
   let bytesLeft = STEP_BYTES;
   const shortRoles = shortRolesIn(batch);
   const sizeOf = sizesIn(batch);
+  const hasWindows = batch.offers.some(({ unavailability }) => unavailability);
   const unplacedSpare: Item[] = [];
 
   /** False if the budget was spent or a placement went unused, so the offers must come again. */
   function serve(item: Item, pending: Pending, cpus: CpuKind): boolean {
-    const { id, needs } = pending;
+    const { needs } = pending;
     if (bytesLeft <= 0) return false;
     const size = `${cpus} ${sizeOf(pending)}`;
     let search = searches.get(size);
@@ -118,17 +121,15 @@ export function launchQueue<Item>(
           if (prepared === undefined) return false;
           const { operation, author, tasks, bytes } = prepared;
           pool.launch(placement, withAuthor(operation, author, needs), author);
-          batch.unused.delete(id);
-          session.claims.demand.countLaunch(pending);
-          // The master may still be freeing room for the rest of a claim that it has delivered.
-          if (!batch.deliveries.has(id) && !shortRoles.has(needs.role))
-            session.claims.launched(pending, batch.nowMs);
+          noteLaunch(session, pending, shortRoles);
           bytesLeft -= bytes + tasks * TASK_BYTES;
         } else search.isUnmet = true;
       }
       if (search.hasPostponed) searches.delete(size);
     }
     if (search.isUnmet && search.reason !== undefined) queue.recordReason(item, search.reason);
+    // Maintenance may rule out only the longer items.
+    if (search.isUnmet && !search.hasPostponed && !hasWindows) queue.skipSimilar?.(item);
     if (search.isUnmet && needs.spare && cpus === "ORDINARY") unplacedSpare.push(item);
     return true;
   }
@@ -137,11 +138,16 @@ export function launchQueue<Item>(
   function serveAll(items: Iterable<Item>, cpus: CpuKind, deferred?: Item[]): void {
     for (const item of items) {
       const pending = queue.pendingOf(item);
-      if (deferred && pending.needs.spare) deferred.push(item);
-      else if (endsInTime(pending, batch) && !serve(item, pending, cpus)) {
-        batch.unused.delete(pending.id);
-        session.revive(pending.needs.role);
+      if (deferred && pending.needs.spare) {
+        deferred.push(item);
+        queue.skipSimilar?.(item);
+        continue;
       }
+      const isLate = !endsInTime(pending, batch);
+      if (!isLate && serve(item, pending, cpus)) continue;
+      batch.unused.delete(pending.id);
+      if (!isLate) session.revive(pending.needs.role);
+      if (isLate || bytesLeft <= 0) queue.skipSimilar?.(item);
     }
   }
 
@@ -150,6 +156,18 @@ export function launchQueue<Item>(
   serveAll(queue.orderForSpare?.(spare) ?? spare, "ORDINARY");
   if (unplacedSpare.length > 0 && batch.offers.some((it) => usesSpareCpus(it.resources)))
     serveAll(queue.orderForSpare?.(unplacedSpare) ?? unplacedSpare, "SPARE");
+}
+
+function noteLaunch(
+  { batch, claims }: Session,
+  pending: Pending,
+  shortRoles: ReadonlySet<string | undefined>,
+): void {
+  batch.unused.delete(pending.id);
+  claims.demand.countLaunch(pending);
+  // The master may still be freeing room for the rest of a claim that it has delivered.
+  if (!batch.deliveries.has(pending.id) && !shortRoles.has(pending.needs.role))
+    claims.launched(pending, batch.nowMs);
 }
 
 /** A queue that moves must still claim in these roles, or others keep what the role is due. */
@@ -210,7 +228,7 @@ function newSearch(
   const { instances, spread } = peers ?? { instances: 1, spread: new Spread() };
   const rejections = { record };
   const wish = { needs, instances, spread, failures, sinceMs, limitMs, rejections };
-  const placer = pool.placer({ ...wish, onSpareCpus: cpus === "SPARE" });
+  const placer = pool.placer({ ...wish, fillsGpuAgents: true, onSpareCpus: cpus === "SPARE" });
   const search: Search = {
     placer,
     isShared: !peers && !failures,

@@ -14,9 +14,10 @@ import { maySee } from "../core/rights.ts";
 import { Explainer, textOf } from "../fit/explainer.ts";
 import { decidingLine, type Reason } from "../fit/lines.ts";
 import { dependencyName } from "./core/dependencies.ts";
+import { overLimitIn } from "./core/front.ts";
 import { launchableCount } from "./core/instances.ts";
 import type { RunsKinds } from "./core/kinds.ts";
-import { claimIdOf, overLimitIn } from "./core/offers.ts";
+import { claimIdOf } from "./core/offers.ts";
 import { unreachableOf, whyHeld } from "./core/outlook.ts";
 import { type RunRow, tasksPerInstance } from "./core/rows.ts";
 import { earlierTasksOf, listedRun } from "./core/selectors.ts";
@@ -32,7 +33,8 @@ export async function listQueue(visit: RunsVisit, filter: QueueFilter): Promise<
   const claims = await claimsOf(visit);
   const state = visit.state();
   const explainer = new Explainer(visit);
-  const entries = [...entriesOf(visit, filter.role)].filter(
+  const role = filter.role ?? state.find(filter.run ?? "")?.role;
+  const entries = [...entriesOf(visit, role)].filter(
     ({ run }) =>
       (filter.run === undefined || run === state.find(filter.run)) && maySee(visit.caller, run),
   );
@@ -140,7 +142,10 @@ function heldBack(state: State, run: RunRow): string | undefined {
 }
 
 function whyPending(explainer: Explainer<RunsVisit>, run: RunRow): Promise<Reason> | undefined {
-  return explainer.queued(run.needs, run.obstacle, run.gang && run.instances);
+  // Offers are tried only for the first run of a line.
+  const line = explainer.context.state().roles.get(run.role)?.waiting.lineOf(run);
+  const obstacle = line?.runs.OLDEST[0]?.obstacle ?? run.obstacle;
+  return explainer.queued(run.needs, obstacle, run.gang && run.instances);
 }
 
 /** `ahead`: the earlier runs of its role that want the same resources. */

@@ -172,7 +172,7 @@ export interface Job extends TaskFields {
   readonly spare?: boolean | undefined;
   /**
    * `spread` distributes tasks over zones and hosts. `pack` fills the busiest agents first, so that
-   * whole agents stay free. Default: `spread`.
+   * whole agents stay free. By default, tasks pack on agents with GPUs, and spread on the others.
    */
   readonly placement?: "spread" | "pack" | undefined;
   /**

@@ -35,6 +35,8 @@ export interface Claim {
   readonly author?: string;
   readonly user?: string;
   readonly launched?: number;
+  readonly backfill_seconds?: number;
+  readonly may_yield?: boolean;
 }
 
 /** `rimrock.sharing.Budget` */

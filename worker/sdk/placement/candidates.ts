@@ -5,6 +5,7 @@
  * it orders them by their room instead. Spared agents follow the others of their group and zone.
  *
  * The machines of fleets follow the fixed ones, the fullest first, so that the others become idle.
+ * Filled agents are ordered by their room too, whatever their zones.
  */
 
 import type { FleetTerms } from "../../protocol/rimrock/sharing.ts";
@@ -17,6 +18,7 @@ interface Group<C> {
   readonly site: Site;
   readonly isSpared: boolean;
   readonly isInFleet: boolean;
+  readonly isFilled: boolean;
   /** Set for the host that had all instances when the group was made. */
   readonly host: string | undefined;
   readonly queue: TimerQueue<C>;
@@ -38,6 +40,7 @@ export interface Preferences<C> {
   /** Whether instances use a second host before they fill the machines of fleets. */
   readonly wantsTwoHosts: boolean;
   isSpared(candidate: C): boolean;
+  isFilled(candidate: C): boolean;
   roomOf(candidate: C): number;
 }
 
@@ -50,6 +53,7 @@ export class Candidates<C extends Candidate> {
   /** By agent id. */
   readonly #failures: ReadonlyMap<string, number>;
   readonly #isSpared: (candidate: C) => boolean;
+  readonly #isFilled: (candidate: C) => boolean;
   readonly #roomOf: (candidate: C) => number;
   readonly #packs: boolean;
   /** Some candidates belong to fleets, and no constraint asks for even hosts. */
@@ -66,6 +70,7 @@ export class Candidates<C extends Candidate> {
     this.#hasFleets = !isEven && candidates.some(({ fleet }) => fleet);
     this.#wantsTwoHosts = wantsTwoHosts && this.#hasFleets;
     this.#isSpared = isEven ? () => false : isSpared;
+    this.#isFilled = isEven ? () => false : preferences.isFilled;
     this.#roomOf = roomOf;
     this.#failures = failures;
     this.#spread = spread;
@@ -78,11 +83,13 @@ export class Candidates<C extends Candidate> {
     const values = this.#fields.map((field) => fieldOf(site, field));
     const isInFleet = this.#isInFleet(candidate);
     const host = this.#isOnlyHost(site) ? site.hostname : undefined;
-    const key = [this.#failuresOn(site), isSpared, isInFleet, host, ...values].join("\0");
+    const isFilled = this.#isFilled(candidate);
+    const key = [this.#failuresOn(site), isSpared, isInFleet, isFilled, host, ...values].join("\0");
     const group = this.#groups.get(key) ?? {
       site,
       isSpared,
       isInFleet,
+      isFilled,
       host,
       queue: new TimerQueue<C>(),
     };
@@ -104,7 +111,7 @@ export class Candidates<C extends Candidate> {
 
   #bestQueue(): TimerQueue<C> | undefined {
     let best: { readonly queue: TimerQueue<C>; readonly rank: readonly number[] } | undefined;
-    for (const [key, { site, isSpared, isInFleet, host, queue }] of this.#groups) {
+    for (const [key, { site, isSpared, isInFleet, isFilled, host, queue }] of this.#groups) {
       const priority = queue.nextDueMs();
       if (priority === undefined) {
         this.#groups.delete(key);
@@ -112,8 +119,9 @@ export class Candidates<C extends Candidate> {
       }
       const failures = this.#failuresOn(site);
       const crowds = this.#fields.map((field) => this.#spread.beside(site, field) + failures);
+      // The last field is the zone, which no constraint has asked for.
+      if (isFilled) crowds[crowds.length - 1] = Infinity;
       if (this.#hasFleets) {
-        // The last field is the zone, which no constraint has asked for.
         const zone = crowds.pop() ?? 0;
         const isAlone = host !== undefined && this.#isOnlyHost(site);
         crowds.push(Number(isAlone), Number(isInFleet), isInFleet ? 0 : zone);
@@ -139,7 +147,7 @@ export class Candidates<C extends Candidate> {
   #priority(candidate: C): number {
     const { site, placed } = candidate;
     // Of two agents with equal room, the one with more instances is preferred.
-    if (this.#packs || this.#isInFleet(candidate))
+    if (this.#packs || this.#isInFleet(candidate) || this.#isFilled(candidate))
       return this.#roomOf(candidate) - this.#spread.onAgent(site.agentId) / RADIX ** 2;
     const onHost = this.#spread.beside(site, "hostname") + this.#failuresOn(site);
     return (onHost * RADIX + this.#spread.onAgent(site.agentId)) * RADIX + placed;

@@ -5,6 +5,7 @@ import {
   GPU_MEMORY_ATTRIBUTE,
   GPU_MODEL_ATTRIBUTE,
   GPU_SHARE,
+  gpuFillRank,
 } from "../../protocol/gpu-attributes.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { formatAmount } from "../../std/readable.ts";
@@ -32,6 +33,11 @@ export function hasGpus(agent: {
   readonly resources: readonly mesos.Resource[];
 }): boolean {
   return GPU_MODEL_ATTRIBUTE in agent.site.attributes || scalarOf(agent.resources, "gpus") > 0;
+}
+
+/** Undefined for an agent without GPUs. */
+export function fillRankOf(agent: Parameters<typeof hasGpus>[0]): number | undefined {
+  return hasGpus(agent) ? gpuFillRank((name) => scalarOf(agent.resources, name)) : undefined;
 }
 
 /**

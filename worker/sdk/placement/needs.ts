@@ -26,7 +26,7 @@ export interface Needs {
   readonly abilities?: readonly Ability[] | undefined;
   /**
    * "pack" prefers the agent with the least room that fits, so that whole machines stay free.
-   * Default: "spread", over zones and hosts.
+   * An agent with GPUs is as full as its GPUs are. Default: "spread", over zones and hosts.
    */
   readonly placement?: "spread" | "pack" | undefined;
   /** The most instances that one agent may run. Default: no limit. */

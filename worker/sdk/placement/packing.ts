@@ -3,6 +3,7 @@
 import type { FleetTerms } from "../../protocol/rimrock/sharing.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { scalarOf } from "../resources.ts";
+import { fillRankOf } from "./gpus.ts";
 import { type Constraint, type Needs, totalScalars } from "./needs.ts";
 import { usableResources } from "./share.ts";
 import type { Site } from "./site.ts";
@@ -45,6 +46,11 @@ export function roomFor(needs: Needs, resources: readonly mesos.Resource[]): num
   const usable = usableResources(resources, needs, undefined);
   const rooms = Array.from(totalScalars(needs), ([name, value]) => scalarOf(usable, name) / value);
   return Math.min(Number.MAX_SAFE_INTEGER, ...rooms);
+}
+
+/** Lower for a fuller agent. One that lacks only CPUs is not full: its GPUs would be stranded. */
+export function packRankOf(needs: Needs, agent: Leftover): number {
+  return fillRankOf(agent) ?? roomFor(needs, agent.resources);
 }
 
 /** The first constraint that asks for the opposite of packing. MAX_PER only limits it. */

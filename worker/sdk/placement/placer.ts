@@ -16,7 +16,7 @@ import { type Bond, fleetMisfit } from "./fleets.ts";
 import { gpuMismatch, hasGpus, wantsGpus } from "./gpus.ts";
 import { maintenanceConflict } from "./maintenance.ts";
 import { type Constraint, constraintText, type Needs, totalScalars } from "./needs.ts";
-import { type Leftover, type Leftovers, roomFor } from "./packing.ts";
+import { type Leftover, type Leftovers, packRankOf, roomFor } from "./packing.ts";
 import type { Misfit, Rejections } from "./reasons.ts";
 import { type Holder, persistenceId } from "./reservations.ts";
 import { findVolume, type Share, takeShare, usableResources } from "./share.ts";
@@ -84,6 +84,11 @@ export interface Wish extends Peers {
    * the other.
    */
   readonly wantsTwoHosts?: boolean | undefined;
+  /**
+   * Unless the needs have a `placement`, instances fill one agent with GPUs after the other, so
+   * that whole machines stay free. They never wait for a fuller agent.
+   */
+  readonly fillsGpuAgents?: boolean | undefined;
 }
 
 /** The requirements of one specific instance, in addition to its service's `Needs`. */
@@ -253,7 +258,8 @@ export class Placer {
       packs: needs.placement === "pack",
       wantsTwoHosts: this.#wantsTwoHosts(),
       isSpared: wantsGpus(totalScalars(needs)) ? () => false : hasGpus,
-      roomOf: (lot) => roomFor(needs, lot.resources),
+      isFilled: this.#wish.fillsGpuAgents && !needs.placement ? hasGpus : () => false,
+      roomOf: (lot) => packRankOf(needs, lot),
     });
   }
 
@@ -336,7 +342,7 @@ export class Placer {
     const untilMs = patienceEndMs({ sinceMs });
     if (nowMs >= untilMs) return undefined;
     this.#awaited ??= this.#awaitedAgents();
-    const own = roomFor(needs, lot.resources);
+    const own = packRankOf(needs, lot);
     const isBetter = ({ site, fleet, room, atMs = 0 }: Leftover & { readonly room: number }) => {
       if (!lot.fleet) return !fleet && room < own;
       if (nowMs > atMs + LEFTOVER_FRESH_MS) return false;
@@ -354,8 +360,8 @@ export class Placer {
     return (this.#circumstances.leftovers?.all() ?? [])
       .filter(({ site }) => !this.#lots.has(site.agentId) && !this.#failures.has(site.agentId))
       .filter((it) => !(this.#constraintMisfit(it.site) ?? fleetMisfit(it.fleet, needs, "FREE")))
-      .map((it) => ({ ...it, room: roomFor(needs, it.resources) }))
-      .filter(({ room }) => room >= 1);
+      .filter((it) => roomFor(needs, it.resources) >= 1)
+      .map((it) => ({ ...it, room: packRankOf(needs, it) }));
   }
 
   #constraintMisfit(site: Site): Misfit | undefined {

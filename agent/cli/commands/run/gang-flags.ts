@@ -29,7 +29,10 @@ export const gangFlags = {
     help: "with --gang: run the command, such as mpirun, only in member 0",
   },
   pack: { kind: "switch", help: "prefer the fullest agents, so that whole machines stay free" },
-  spread: { kind: "switch", help: "with --gang: spread the members over zones and regions" },
+  spread: {
+    kind: "switch",
+    help: "spread instances over GPU machines, or a gang over zones and regions",
+  },
 } as const satisfies Flags;
 
 export function gangSettings(
@@ -39,8 +42,7 @@ export function gangSettings(
   if (pack && spread) failUsage("--pack conflicts with --spread; use only one");
   const placement = pack ? "pack" : spread ? "spread" : undefined;
   if (instances === undefined) {
-    const [flag] =
-      Object.entries({ launcher, "per-agent": perAgent, spread }).find(([, it]) => it) ?? [];
+    const [flag] = Object.entries({ launcher, "per-agent": perAgent }).find(([, it]) => it) ?? [];
     if (flag) failUsage(`--${flag} needs --gang N, the number of members`);
     return { placement };
   }

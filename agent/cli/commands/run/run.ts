@@ -86,9 +86,9 @@ $RIMROCK_RUN_PARAMETER. Blank lines and trailing spaces are dropped.
 
 With --each, --parallel, --priority, --limit, --retries, --backoff, --max-failed, --unreachable,
 --kill-grace, --spare, --no-requeue, --requeue-exit-code, --signal, --after, --network, --gang,
---pack, --forward, --output, -i, -t, files over 1 MB or more than 1,000 instances, the run waits in
-the cluster's queue and appears in "rimrock runs list" even without --detach. It then continues if
-this command dies, except with -i or -t.
+--pack, --spread, --forward, --output, -i, -t, files over 1 MB or more than 1,000 instances, the run
+waits in the cluster's queue and appears in "rimrock runs list" even without --detach. It then
+continues if this command dies, except with -i or -t.
 
 With -i or -t, the command runs as in "rimrock exec", so its output is not kept in the logs.
 With --forward, the command must listen on $PORT (and $PORT1, ...), because the cluster allocates

@@ -15,7 +15,7 @@ import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { SchedulerEvent } from "../../../../worker/sdk/event.ts";
 import { neverRan } from "../../../../worker/sdk/never-ran.ts";
-import { hasGpus } from "../../../../worker/sdk/placement/gpus.ts";
+import { fillRankOf } from "../../../../worker/sdk/placement/gpus.ts";
 import { siteOf } from "../../../../worker/sdk/placement/site.ts";
 import { Scheduler } from "../../../../worker/sdk/scheduler/scheduler.ts";
 import type { FollowOptions } from "../../../../worker/sdk/task-io/sandbox.ts";
@@ -229,12 +229,13 @@ export class RunFramework {
     }
   }
 
-  /** Agents that have dropped or failed a task come last, and before them those with GPUs. */
+  /** Agents with GPUs follow the others, the fullest first. Those that failed a task come last. */
   #inOrder(offers: readonly mesos.Offer[]): readonly mesos.Offer[] {
+    const failed = ({ agent_id }: mesos.Offer): number =>
+      Number(this.#failedOn.has(agent_id.value));
     const rank = (offer: mesos.Offer): number =>
-      2 * Number(this.#failedOn.has(offer.agent_id.value)) +
-      Number(hasGpus({ site: siteOf(offer), resources: offer.resources ?? [] }));
-    return offers.toSorted((a, b) => rank(a) - rank(b));
+      fillRankOf({ site: siteOf(offer), resources: offer.resources ?? [] }) ?? 0;
+    return offers.toSorted((a, b) => failed(a) - failed(b) || rank(a) - rank(b));
   }
 
   #pending(): Instance[] {

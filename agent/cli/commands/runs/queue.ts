@@ -10,9 +10,9 @@ export const runsQueue = defineList({
   name: "runs queue",
   changedBy: ["run", "task"],
   summary: "Show the pending runs of each role in order, with the reason and expected start",
-  description: `Within a role, runs start by priority and then by age. START is the latest time at which the
-next instance starts. It is known only if the cluster holds resources for the run, every task
-that the run waits for has a time limit, and no other work can go first.`,
+  description: `Within a role, runs start by priority, then by each person's use, and then by age. START is the
+latest time at which the next instance starts. It is known only if the cluster holds resources for
+the run, every task that the run waits for has a time limit, and no other work can go first.`,
   flags: { role: { kind: "text", placeholder: "ROLE", help: "show only this role's queue" } },
   examples: ["rimrock runs queue", "rimrock runs queue --role bio --watch"],
   run: async ({ role }, context) => {

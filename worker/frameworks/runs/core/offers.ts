@@ -1,6 +1,5 @@
 /** Launches waiting instances, in each role in the order of `turns.ts`. */
 
-import { GRACE_SECONDS } from "../../../protocol/batch.ts";
 import type { OfferTerms } from "../../../protocol/rimrock/sharing.ts";
 import { runClaimId } from "../../../protocol/run-tasks.ts";
 import type { RunDefinition } from "../../../protocol/runs.ts";
@@ -18,14 +17,15 @@ import { type LaunchRequest, launchQueue } from "../../core/queue.ts";
 import type { OtherEvent } from "../../core/scheduler.ts";
 import { Members } from "../gang.ts";
 import { launchOf } from "../launch.ts";
+import { Front, isHeldUp, overLimitIn } from "./front.ts";
 import { earlierAttempts, launchableCount, takePending } from "./instances.ts";
 import type { RunsTurn } from "./kinds.ts";
 import { amountsOf, personKey } from "./people.ts";
-import type { OverLimit } from "./person-limits.ts";
 import type { RunRow, TaskEntry } from "./rows.ts";
 import type { State } from "./state.ts";
-import { byPriorityAndAge, followsColleague, inOrder, Turns } from "./turns.ts";
+import { followsColleague, inOrder, placeOf, Turns } from "./turns.ts";
 import { takeOverdue } from "./unreachable.ts";
+import { limitSecondsOf, ORDERS } from "./waiting.ts";
 
 export interface TermsTurn extends RunsTurn {
   /** The master has sent all settings in this step, so those in its offers may be older. */
@@ -60,15 +60,16 @@ export function hearTerms(turn: TermsTurn, offers: readonly mesos.Offer[]): void
 
 export function launchWaiting(turn: RunsTurn, pool: OfferPool<Author>): void {
   const { state, nowMs } = turn;
-  const { deliveries, unused } = state.session.batch;
+  const { deliveries, unused, untilMs } = state.session.batch;
+  const frontOf = (role: string) => new Front(state, role, untilMs ? "SHORTEST" : "OLDEST");
   const passed: RunRow[] = [];
   let turns: Turns | undefined;
   let delivered: RunRow | undefined;
   function* items(): Generator<RunRow, undefined> {
     for (const role of deliveries.size > 0 ? pool.roles() : []) {
       // A claim is delivered for one instance or gang. What else was held goes by turns.
-      const runs = eligibleIn(state, role);
-      for (delivered of runs.filter((it) => deliveries.has(claimIdOf(it)))) {
+      const { runs } = frontOf(role);
+      for (delivered of runs.filter((it) => deliveries.has(claimIdOf(it))).sort(ORDERS.OLDEST)) {
         if (followsColleague(state, delivered, runs)) passed.push(delivered);
         else yield delivered;
       }
@@ -76,7 +77,8 @@ export function launchWaiting(turn: RunsTurn, pool: OfferPool<Author>): void {
     delivered = undefined;
     for (const role of pool.roles()) {
       const before = state.people.launches;
-      turns = new Turns(state, eligibleIn(state, role), nowMs);
+      const front = frontOf(role);
+      turns = new Turns(state, front.runs, nowMs, front);
       yield* turns;
       // Otherwise their claims would avoid these agents as unsuitable.
       for (const run of state.people.launches > before ? passed : [])
@@ -89,11 +91,12 @@ export function launchWaiting(turn: RunsTurn, pool: OfferPool<Author>): void {
     items: items(),
     isLazy: true,
     *orderForSpare(runs) {
-      for (const own of groupBy(runs, ({ role }) => role).values()) {
-        turns = new Turns(state, own, nowMs);
+      for (const [role, own] of groupBy(runs, ({ role }) => role)) {
+        turns = new Turns(state, own, nowMs, frontOf(role));
         yield* turns;
       }
     },
+    skipSimilar: (run) => turns?.skipLine(run),
     pendingOf: (run) => pendingOf(state, run),
     request: (run) => requestOf(turn, run, countFor(run)),
     recordReason({ id }, obstacle) {
@@ -106,38 +109,60 @@ export function launchWaiting(turn: RunsTurn, pool: OfferPool<Author>): void {
 /** Also advances the stored turns of `size-turns.ts`. */
 export function wishesOf(state: State, nowMs: number): Wishes {
   const pending: Pending[] = [];
-  /** The runs that may start machines, in roles with and without a limit for each person. */
+  /** The runs that may start machines, in roles with a limit for each person. */
   const limited: RunRow[] = [];
-  const unlimited: RunRow[] = [];
   let work = 0;
   for (const [role, { waiting }] of state.roles) {
     work += waiting.size;
     /** By person and size. The master would make room for more than the limit lets them start. */
     const wished = new Map<string, number>();
     const isLimited = state.personLimits.of(role) !== undefined;
-    for (const run of inOrder(state, eligibleIn(state, role), nowMs)) {
-      if (state.session.hasFleets && !run.needs.spare) (isLimited ? limited : unlimited).push(run);
+    if (isLimited && state.session.hasFleets) limited.push(...forFleets(state, role, nowMs));
+    const front = new Front(state, role, "OLDEST");
+    const summary = front.summary(nowMs);
+    const runs = inOrder(state, [...summary.keys()], nowMs);
+    const placeFor = placeOf(runs, waiting.lines());
+    for (const run of runs) {
       let count = state.wantedCount(run);
       if (isLimited) {
         const key = `${personKey(run)}\n${shapeOf(run.needs)}`;
         count = withinLimit(state, run, { count, taken: wished.get(key) ?? 0 });
         wished.set(key, (wished.get(key) ?? 0) + count);
       }
-      if (count > 0) pending.push({ ...pendingOf(state, run), backlog: run.gang ? 0 : count - 1 });
+      if (count === 0) continue;
+      const shortest = front.shortestLike(run);
+      pending.push({
+        ...pendingOf(state, run),
+        backlog: run.gang ? 0 : count - 1,
+        similar: summary.get(run),
+        shortestSeconds: limitSecondsOf(shortest, shortest),
+        place: placeFor(run),
+      });
     }
   }
   const people = state.sizeTurns.advance(limited, nowMs);
-  const waiting = () => demandOf(state, unlimited, people);
+  const waiting = () => demandOf(state, people, nowMs);
   const waitingChangesMs = state.sizeTurns.nextDueMs();
   return { pending, waiting, waitingChangesMs, work: work - pending.length };
+}
+
+/** All runs of the role that may start machines, in order. */
+function forFleets(state: State, role: string, nowMs: number): readonly RunRow[] {
+  const over = overLimitIn(state, role);
+  const runs = state.roles.get(role)?.waiting.runs() ?? [];
+  const eligible = runs.filter((run) => !over.has(run.id) && !isHeldUp(state, run));
+  return inOrder(state, eligible, nowMs).filter(({ needs }) => !needs.spare);
 }
 
 /** `people`: the runs of each person who has a limit. */
 function* demandOf(
   state: State,
-  unlimited: readonly RunRow[],
   people: readonly (readonly RunRow[])[],
+  nowMs: number,
 ): Iterable<Pending> {
+  const unlimited = [...state.roles.keys()].flatMap((role) =>
+    state.personLimits.of(role) ? [] : forFleets(state, role, nowMs),
+  );
   const counts = [
     ...unlimited.map((run) => ({ run, count: state.wantedCount(run) })),
     ...people.flatMap((own) => countsOfPerson(state, own)),
@@ -167,26 +192,6 @@ function spreadOf(state: State, run: RunRow): Spread {
   return new Spread(running.flatMap(({ launch }) => launch?.site ?? []));
 }
 
-/** By ID, the role's runs that wait because of the limit for each person. */
-export function overLimitIn(state: State, role: string): ReadonlyMap<string, OverLimit> {
-  if (state.personLimits.of(role) === undefined) return new Map();
-  return state.personLimits.overLimit(waitingIn(state, role).sort(byPriorityAndAge), (run) => {
-    if (state.overdue.has(run.id)) return 0;
-    return run.gang ? run.instances : 1;
-  });
-}
-
-function eligibleIn(state: State, role: string): readonly RunRow[] {
-  const over = overLimitIn(state, role);
-  return waitingIn(state, role).filter(
-    ({ id, gang }) => !over.has(id) && !(gang && state.orphans.holdUp(id)),
-  );
-}
-
-function waitingIn(state: State, role: string): RunRow[] {
-  return Array.from(state.roles.get(role)?.waiting ?? [], (id) => state.run(id));
-}
-
 /** How many of `count` instances the limit allows, after `taken` of that size, or `planned`. */
 function withinLimit(
   state: State,
@@ -202,15 +207,6 @@ function withinLimit(
 
 export function claimIdOf({ id }: Pick<RunRow, "id">): string {
   return runClaimId(id);
-}
-
-/** The time limit of an attempt, with the time that stopping it may take. */
-export function limitSecondsOf(
-  run: Pick<RunRow, "timeLimitSeconds" | "taskKillGracePeriodSeconds">,
-  { hasSidecars }: { readonly hasSidecars?: boolean },
-): number | undefined {
-  const stopSeconds = (run.taskKillGracePeriodSeconds ?? GRACE_SECONDS) * (hasSidecars ? 2 : 1);
-  return run.timeLimitSeconds && run.timeLimitSeconds + stopSeconds;
 }
 
 function pendingOf(state: State, run: RunRow): Pending {

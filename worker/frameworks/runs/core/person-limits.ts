@@ -69,14 +69,14 @@ export class PersonLimits {
   /**
    * By ID, those of a role's runs that must wait. `runs`: each person's in launch order.
    * `neededCount`: how many further instances a run needs room for before it can launch any.
+   * `firsts` gets, by resource and person, the first run that waits for the person's use to fall.
    */
   overLimit(
     runs: readonly RunRow[],
     neededCount: (run: RunRow) => number,
+    firsts = new Map<string, string>(),
   ): ReadonlyMap<string, OverLimit> {
     const found = new Map<string, OverLimit>();
-    /** By resource and person, the first run that waits for the person's use to fall. */
-    const firsts = new Map<string, string>();
     for (const run of runs) {
       const count = neededCount(run);
       const limited = count === 0 ? [] : this.#limited(run);

@@ -31,6 +31,7 @@ import {
   watchedBy,
 } from "./rows.ts";
 import { SizeTurns } from "./size-turns.ts";
+import { Waiting } from "./waiting.ts";
 
 type Counts = Record<InstanceState, number>;
 
@@ -83,7 +84,7 @@ export class State {
   readonly liveRoles = new RoleTally("runRoles");
   readonly ended = new Holdings();
   /** The roles of live runs. `waiting`: the runs that want to launch an instance. */
-  readonly roles = new Map<string, { runs: number; readonly waiting: Set<string> }>();
+  readonly roles = new Map<string, { runs: number; readonly waiting: Waiting }>();
   /** The runs that may use spare CPUs, while they run or want to launch an instance. */
   readonly spareRuns = new Set<string>();
   readonly #ends = new Map<Holder, TimerQueue<string>>();
@@ -262,7 +263,7 @@ export class State {
     if (endedMs !== undefined) return;
     this.liveRoles.add(owner, role, by);
     this.people.countRun(run, by);
-    const entry = this.roles.get(role) ?? { runs: 0, waiting: new Set() };
+    const entry = this.roles.get(role) ?? { runs: 0, waiting: new Waiting() };
     entry.runs += by;
     if (entry.runs === 0) this.roles.delete(role);
     else this.roles.set(role, entry);
@@ -289,8 +290,9 @@ export class State {
 
   #requeue(run: RunRow): void {
     const waiting = this.roles.get(run.role)?.waiting;
-    const isWaiting = this.wantedCount(run) > 0;
-    if (isWaiting) waiting?.add(run.id);
+    const count = this.wantedCount(run);
+    const isWaiting = count > 0;
+    if (isWaiting) waiting?.set(run, { count, isOverdue: this.overdue.has(run.id) });
     // Its person's later runs may have waited behind it.
     else if (waiting?.delete(run.id) && this.#isLoaded) this.people.freedRoles.add(run.role);
     if (run.needs.spare && (isWaiting || this.countsOf(run).RUNNING > 0))

@@ -1,15 +1,19 @@
 /**
  * The order of a role's pending runs: by priority, then by each person's standing, then by who
  * launched longest ago, then by age. A standing is what the person uses, raised by their past use.
+ * On backfill offers, a person's shortest run goes before the older ones.
  */
 
 import { runClaimId } from "../../../protocol/run-tasks.ts";
 import { defined } from "../../../std/assert.ts";
 import { groupBy } from "../../../std/groups.ts";
+import type { Pending } from "../../core/pending.ts";
 import { needsGpus } from "../../core/pending.ts";
 import { newPerson, type Person, personKey, sizeOf, unitOf } from "./people.ts";
 import type { RunRow } from "./rows.ts";
 import type { State } from "./state.ts";
+import type { Line, Order } from "./waiting.ts";
+import { ORDERS } from "./waiting.ts";
 
 /** Past use counts up to this multiple of the mean, so that nobody is locked out. */
 const PAST_RATIO_MAX = 2;
@@ -23,10 +27,21 @@ interface Lane {
   readonly person: Person;
   /** The next one last. */
   readonly runs: RunRow[];
-  /** The runs that are larger than anything that the person runs, with their standing. */
+  /** The claimed runs that are larger than anything that the person runs, with their standing. */
   readonly large: Map<RunRow, number>;
+  /** By `unitOf`, the standing of such runs without a claim. */
+  readonly unclaimed: Map<number, number>;
+  /** The run that stays first in the role; see `placeOf`. */
+  firm?: RunRow | undefined;
   /** Capped, and relative to the mean of the role's people. */
   past: { readonly average: number; readonly ratio: number };
+}
+
+/** Lets `Turns` begin with a few runs of each line, and read the others as it gets to them. */
+export interface Reader {
+  readonly order: Order;
+  /** The next run of the line that may launch. */
+  after(line: Line, run: RunRow): RunRow | undefined;
 }
 
 /** The order as it is now. `runs` belong to one role. */
@@ -64,22 +79,23 @@ export class Turns {
   readonly #state: State;
   /** The next one first. */
   readonly #lanes: Lane[];
-  #turn: { readonly run: RunRow; readonly count: number } | undefined;
+  readonly #reader: Reader | undefined;
+  /** The IDs of the runs that have been in a lane. */
+  readonly #read: Set<string>;
+  #turn: { readonly run: RunRow; readonly count: number; line: Line | undefined } | undefined;
 
-  constructor(state: State, runs: readonly RunRow[], nowMs: number) {
+  constructor(state: State, runs: readonly RunRow[], nowMs: number, reader?: Reader) {
     this.#state = state;
+    this.#reader = reader;
+    this.#read = new Set(reader && runs.map(({ id }) => id));
     this.#lanes = lanesOf(state, runs);
     if (this.#lanes.length > 1) {
       weighPast(state, this.#lanes, nowMs);
       for (const lane of this.#lanes) findLarge(state, lane, this.#lanes);
     }
     for (const lane of this.#lanes) {
-      lane.runs.sort(
-        (b, a) =>
-          (b.priority ?? 0) - (a.priority ?? 0) ||
-          standingFor(lane, a) - standingFor(lane, b) ||
-          a.seq - b.seq,
-      );
+      lane.firm = lane.runs.find(({ id }) => state.session.claims.isFirm(runClaimId(id)));
+      lane.runs.sort((a, b) => this.#compareWithin(lane, b, a));
     }
     this.#lanes.sort(compare);
   }
@@ -89,6 +105,11 @@ export class Turns {
     return this.#turn?.run === run ? this.#turn.count : Infinity;
   }
 
+  /** The runs behind this one in its line need no turn. */
+  skipLine(run: RunRow): void {
+    if (this.#turn?.run === run) this.#turn.line = undefined;
+  }
+
   *[Symbol.iterator](): Generator<RunRow, undefined> {
     const [state, lanes] = [this.#state, this.#lanes];
     for (let lane = lanes.shift(); lane; lane = lanes.shift()) {
@@ -96,11 +117,13 @@ export class Turns {
       const growth = Math.floor((TURN_GROWTH * lane.person.use) / sizeOf(run)) || 1;
       const count = run.gang || lanes.length === 0 ? Infinity : growth;
       const before = state.people.launches;
-      this.#turn = { run, count };
+      const turn = { run, count, line: state.roles.get(run.role)?.waiting.lineOf(run) };
+      this.#turn = turn;
       yield run;
       this.#turn = undefined;
       const launched = state.people.launches - before;
-      if (launched > 0) lane.large.clear();
+      for (const standings of launched > 0 ? [lane.large, lane.unclaimed] : []) standings.clear();
+      if (turn.line) this.#readAfter(lane, turn.line, run);
       if (launched >= count && state.roles.get(run.role)?.waiting.has(run.id))
         lane.runs.push(state.run(run.id));
       if (lane.runs.length === 0) continue;
@@ -108,6 +131,41 @@ export class Turns {
       lanes.splice(at < 0 ? lanes.length : at, 0, lane);
     }
   }
+
+  #readAfter(lane: Lane, line: Line, run: RunRow): void {
+    const next = this.#reader?.after(line, run);
+    if (next === undefined || this.#read.has(next.id)) return;
+    this.#read.add(next.id);
+    const at = lane.runs.findLastIndex((it) => this.#compareWithin(lane, next, it) < 0);
+    lane.runs.splice(at + 1, 0, next);
+  }
+
+  #compareWithin(lane: Lane, a: RunRow, b: RunRow): number {
+    return (
+      (b.priority ?? 0) - (a.priority ?? 0) ||
+      standingFor(lane, a) - standingFor(lane, b) ||
+      ORDERS[this.#reader?.order ?? "OLDEST"](a, b)
+    );
+  }
+}
+
+/**
+ * A gang with a time limit stays first once it is, so that its expected start holds. Any other run
+ * may lose its place whenever a colleague's task ends. `runs` are in order.
+ */
+export function placeOf(
+  runs: readonly RunRow[],
+  lines: readonly Line[],
+): (run: RunRow) => Pending["place"] {
+  const first = runs.find(({ needs }) => !needs.spare);
+  // A colleague at the limit for each person is not among `runs`, but may be soon.
+  const heads = lines.flatMap((it) => it.runs.OLDEST[0] ?? []).filter((it) => !it.needs.spare);
+  const isShared = new Set(heads.map(personKey)).size > 1;
+  const isTied = heads.filter((it) => (it.priority ?? 0) >= (first?.priority ?? 0)).length > 1;
+  return (run) => {
+    if (run === first && run.gang && run.timeLimitSeconds) return "FIRM";
+    return isShared && (run !== first || isTied) ? "OPEN" : undefined;
+  };
 }
 
 function lanesOf({ people }: State, runs: readonly RunRow[]): Lane[] {
@@ -115,6 +173,7 @@ function lanesOf({ people }: State, runs: readonly RunRow[]): Lane[] {
     person: defined(people.get(key), "a pending run is live"),
     runs: own,
     large: new Map(),
+    unclaimed: new Map(),
     past: { average: 0, ratio: 0 },
   }));
 }
@@ -142,8 +201,9 @@ function findLarge({ session }: State, lane: Lane, lanes: readonly Lane[]): void
     if (unit <= largest) continue;
     const floor = floors.get(unit) ?? floorOf(lane, unit, lanes);
     floors.set(unit, floor);
-    const use = session.claims.has(runClaimId(run.id)) ? 0 : lane.person.use;
-    lane.large.set(run, Math.max(floor, standingOf(lane, use)));
+    lane.unclaimed.set(unit, Math.max(floor, standingOf(lane, lane.person.use)));
+    if (session.claims.has(runClaimId(run.id)))
+      lane.large.set(run, Math.max(floor, standingOf(lane, 0)));
   }
 }
 
@@ -159,7 +219,10 @@ function floorOf(lane: Lane, unit: number, lanes: readonly Lane[]): number {
 }
 
 function standingFor(lane: Lane, run: RunRow): number {
-  return lane.large.get(run) ?? standingOf(lane, lane.person.use);
+  if (run === lane.firm) return -1;
+  return (
+    lane.large.get(run) ?? lane.unclaimed.get(unitOf(run)) ?? standingOf(lane, lane.person.use)
+  );
 }
 
 function standingOf({ past }: Lane, use: number): number {

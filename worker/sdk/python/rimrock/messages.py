@@ -1174,6 +1174,8 @@ class Claim(_Claim, total=False):
     author: str
     user: str
     launched: int
+    backfill_seconds: float
+    may_yield: bool
 
 
 class Budget(TypedDict):

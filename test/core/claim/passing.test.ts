@@ -1,0 +1,91 @@
+/** Backfill for frameworks that send their own claims. Agents have 4 CPUs. */
+import { expect, test } from "vitest";
+import { Market } from "./market.ts";
+
+const DAY = 86_400;
+const GANG = { count: 2, per_agent: 1, together: true };
+const SHORT = { ...GANG, limit_seconds: 60, backfill_seconds: 60 };
+
+/** A gang of "lab" holds two idle agents, and waits two days for the third. */
+function holding(): Market {
+  const market = new Market(3, ["batch"]);
+  market.occupy([{ cpus: 4 }], [{ cpus: 4 }], [{ cpus: 4, limitSeconds: 2 * DAY }]);
+  market.subscribe("lab");
+  market.claim("lab", { ...GANG, count: 3 });
+  for (const agent of ["a1", "a2"]) market.finish(market.tasksOn(agent)[0]);
+  market.subscribe("bio");
+  return market;
+}
+
+function passing(claim: object = SHORT): Market {
+  const market = holding();
+  market.claim("bio", claim);
+  market.say("tick 1s");
+  return market;
+}
+
+test("a gang is offered all its room at once, with a deadline that is enforced", () => {
+  const market = passing();
+  const untilMs = market.standing("lab").expectedStartMs;
+  const [first, second] = market.delivered("bio");
+  expect([first, second]).toMatchObject(Array(2).fill({ untilMs, delivery: { offers: 2 } }));
+  expect(market.launch(first, [{ cpus: 4 }])).toContain("has no time limit");
+  market.launch(second, [{ cpus: 4, limitSeconds: 60 }]);
+  expect(market.standing("lab").expectedStartMs).toBe(untilMs);
+});
+
+test.each([undefined, 2 * DAY])("a claim with backfill_seconds %s does not pass", (seconds) => {
+  expect(passing({ ...SHORT, backfill_seconds: seconds }).offers("bio")).toEqual([]);
+});
+
+test("a gang that declines to pass is asked ever more rarely, and its claim does not pause", () => {
+  const market = passing();
+  let deliveries = 0;
+  for (let second = 0; second < 120; second++) {
+    deliveries += market.delivered("bio").length / 2;
+    for (const offer of market.delivered("bio")) market.decline(offer);
+    expect(market.standing("bio").status.state).toBe("QUEUED");
+    market.say("tick 1s");
+  }
+  expect(deliveries).toBe(5);
+  expect(market.held("lab")).toBe("a1:4 a2:4 a3:0");
+});
+
+test("room that a passing gang ignores returns to its hold", () => {
+  const market = passing();
+  market.say("tick 30s");
+  expect(market.held("lab")).toBe("a1:4 a2:4 a3:0");
+});
+
+test("room on loan to a silent framework goes only to a gang that ends in time", () => {
+  const market = holding();
+  market.request("batch", { backfill_roles: ["batch"] });
+  market.claim("bio", { ...GANG, backfill_seconds: 3 * DAY });
+  for (const _ of [1, 2, 3]) market.say("tick 1s");
+  expect(market.delivered("bio")).toEqual([]);
+  market.claim("bio", SHORT);
+  market.say("tick 1s");
+  expect(market.delivered("bio")).toHaveLength(2);
+});
+
+test("a declined loan returns after REVIVE, and without its deadline when the hold ends", () => {
+  const market = holding();
+  market.request("bio", { backfill_roles: ["bio"] });
+  for (const _ of [1, 2]) {
+    market.say("revive bio");
+    expect(market.offers("bio")).toHaveLength(2);
+    for (const offer of market.offers("bio")) market.decline(offer, DAY);
+    market.say("tick 10min");
+    expect(market.offers("bio")).toEqual([]);
+  }
+  for (const name of ["batch", "lab"]) market.say(`suppress ${name}`);
+  expect(market.offers("bio").map(({ untilMs }) => untilMs)).toEqual([undefined, undefined]);
+});
+
+test("the planner needs no timer before a hold's known start, so that the master can sleep", () => {
+  const market = holding();
+  market.say("tick 10s");
+  const { claims, tables } = market.host.state;
+  expect(claims.wakeAtMs()).toBeUndefined();
+  expect(tables.plan.rows()[0].stalledMs).toBeGreaterThan(market.standing("lab").expectedStartMs);
+});
