@@ -229,6 +229,8 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 102973,
       bug: "a claim lost the tier of reclaiming, and so the room, when its spare victim ended",
     },
+    { seed: 105991, bug: "a start was shown although runs at a person's limit could go first" },
+    { seed: 106044, bug: "a gang showed the expected start of the first gang of its size" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },

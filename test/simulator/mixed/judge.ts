@@ -166,7 +166,9 @@ function hasRecovered(moments: Moments, now: Moment, work: Work): boolean {
 function* judgeExpectedStarts(moments: Moments) {
   for (const { whys, now, work } of reported(moments)) {
     const [, amount, unit] =
-      /Expected to start within (\d+) (s|min)\./.exec(whys[work.name]?.reason) ?? [];
+      /(?<!For the first of them:.*)Expected to start within (\d+) (s|min)\./.exec(
+        whys[work.name]?.reason,
+      ) ?? [];
     if (amount === undefined || !now.isCalm() || now.works.some(isCrashing)) continue;
     // The text is rounded.
     const then = new Moment(now.history, now.at + (unit === "s" ? 1 : 60) * Number(amount) + 60);

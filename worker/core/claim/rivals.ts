@@ -135,7 +135,10 @@ export class Rivals {
         .filter((key) => state.tables.plan.get(key)?.obstacle?.type === "NO_ROOM")
         .map((key) => clientKey(state.tables.claim.get(key) ?? claim)),
     );
-    if (others.some((it) => crowded.has(clientKey(it)))) return true;
+    // Runs at their person's limit make no claim and decline offers, but only until a task ends.
+    const isLimited = ({ role }: Client): boolean =>
+      Boolean(state.tables.role.get(role)?.personLimit);
+    if (others.some((it) => crowded.has(clientKey(it)) || isLimited(it))) return true;
     return this.#firstWanting(others, claim) !== undefined;
   }
 

@@ -102,7 +102,9 @@ async function explainPending(visit: RunsVisit, run: RunRow): Promise<string | u
       ?.run ?? run;
   const reason = await explainer.withHold(claimIdOf(first), whyPending(explainer, run));
   if (!entry?.ahead) return reason;
-  return reason ? `${queuedBehind(entry.ahead)} ${reason}` : queuedBehind(entry.ahead);
+  // The reason may include an expected start, which is not this run's.
+  const whose = first === run ? "" : "For the first of them: ";
+  return reason ? `${queuedBehind(entry.ahead)} ${whose}${reason}` : queuedBehind(entry.ahead);
 }
 
 /** A claim knows neither of spare CPUs, nor which requirement or agent rules a run out. */
