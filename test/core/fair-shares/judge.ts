@@ -65,8 +65,13 @@ function fill(scenario: Scenario, agents: readonly Size[], step: number, random:
   const order = random.below(3);
   let free = agents;
   const wanting = new Set(teams.keys());
+  // Nothing is preempted here, so tasks without an end stay when other teams arrive later.
+  const stays = ({ seconds, startSeconds = 0 }: Team): boolean =>
+    seconds === Infinity &&
+    teams.every((it) => it.seconds === Infinity || it.startSeconds > startSeconds);
   while (wanting.size > 0) {
-    let chosen = random.shuffle([...wanting]);
+    const first = [...wanting].filter((at) => stays(teams[at]));
+    let chosen = random.shuffle(first.length > 0 ? first : [...wanting]);
     for (let depth = 0; chosen.length > 1; depth++) {
       const siblings = chosen.map((at) => nodes[at][depth]);
       const shares = siblings.map(shareOf);
