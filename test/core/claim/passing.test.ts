@@ -45,11 +45,42 @@ test("a gang that declines to pass is asked ever more rarely, and its claim does
     deliveries += market.delivered("bio").length / 2;
     for (const offer of market.delivered("bio")) market.decline(offer);
     expect(market.standing("bio").status.state).toBe("QUEUED");
+    market.weight("other", 1 + second);
     market.say("tick 1s");
   }
   expect(deliveries).toBe(5);
   expect(market.held("lab")).toBe("a1:4 a2:4 a3:0");
 });
+
+test("a gang is not offered more than its team's limit leaves", () => {
+  const market = holding();
+  market.quota("batch", "limits", 8);
+  market.claim("batch", SHORT);
+  expect(market.say("tick 1s")).not.toContain("OFFERS");
+  market.quota("batch", "limits", 12);
+  expect(market.say("tick 1s")).toContain("OFFERS");
+});
+
+test.each([
+  [60, 2],
+  [2 * DAY, 0],
+])(
+  "a gang of %i s gets %i offers from the quota that an earlier one needs tomorrow",
+  (seconds, offers) => {
+    const market = new Market(4, ["batch"]);
+    market.occupy([{ cpus: 4, limitSeconds: DAY }], [{ cpus: 4, limitSeconds: DAY }]);
+    market.subscribe("lab");
+    market.quota("lab", "limits", 8);
+    const gang = { ...GANG, role: "lab", resources: { cpus: 4 } };
+    const first = { ...gang, id: "first", agents: ["a1", "a2"].map((it) => market.idOf(it)) };
+    market.request("lab", { claims: [first, { ...gang, id: "next", backfill_seconds: seconds }] });
+    market.say("tick 1s");
+    const startMs = market.tasksOn("a1")[0].terms.endsMs;
+    expect(market.delivered("lab").map(({ untilMs }) => untilMs)).toEqual(
+      Array(offers).fill(startMs),
+    );
+  },
+);
 
 test("room that a passing gang ignores returns to its hold", () => {
   const market = passing();

@@ -111,8 +111,9 @@ test("long work takes the CPUs of a machine that the first run can do without", 
 });
 
 test("long work does not take the quota that the first gang will need", async () => {
-  const { submit, wait, starts, quota } = await startSite(9);
-  await quota("lab", "limits", 28);
+  const { submit, wait, starts, quota } = await startSite(10);
+  await quota("lab", "limits", 36);
+  await submit("own", 1, 600, { role: "lab" });
   await submit("early", 5, 60, { role: "old" });
   await submit("wide", 7, 10, { role: "lab" });
   await submit("long", 2, 600, { role: "lab" });
