@@ -273,6 +273,11 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "frameworks/limits/services": ["worker/frameworks/services/"],
   "frameworks/model/real-services": ["worker/frameworks/services/"],
   "frameworks/marathon/many-apps": ["worker/frameworks/services/"],
+  "frameworks/runs/workloads": [
+    "worker/core/claim/",
+    "worker/frameworks/runs/",
+    "test/bench/traces/",
+  ],
   "frameworks/runs/gang-search": ["worker/core/claim/", "worker/frameworks/runs/"],
   "frameworks/reach/offline": ["agent/core/", "worker/frameworks/services/"],
   "frameworks/reach/rolling-update": [
