@@ -4,7 +4,7 @@ import { common, subtract } from "../../resources/algebra.ts";
 import { withoutSpare } from "../../resources/spare.ts";
 import { holdsResources, isEndless, keptFor } from "../facts/task.ts";
 import type { HoldRow } from "../state/claim-rows.ts";
-import type { TaskRow } from "../state/rows.ts";
+import type { ExecutorRow, TaskRow } from "../state/rows.ts";
 import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
 
@@ -81,4 +81,8 @@ export function blockersOf(state: MasterState, hold: HoldRow): readonly TaskRow[
         common(lacking, resources).length > 0,
     )
     .sort((a, b) => endMsOf(state, a) - endMsOf(state, b));
+}
+
+export function lastEndOf(victims: readonly (TaskRow | ExecutorRow)[]): number {
+  return victims.reduce((ms, { preemption }) => Math.max(ms, preemption?.endsMs ?? 0), 0);
 }

@@ -13,10 +13,11 @@ import { spareOf } from "../preemption/budgets.ts";
 import type { Choice, Shortage } from "../preemption/victims.ts";
 import type { Bounds } from "../share/reclaim.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
-import type { ExecutorRow, TaskRow } from "../state/rows.ts";
+import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
+import { lastEndOf } from "./blockers.ts";
 import {
   type Candidate,
   candidateOf,
@@ -295,8 +296,4 @@ function likelyAgents(
     counts.set(region, count + 1);
   }
   return likely;
-}
-
-export function lastEndOf(victims: readonly (TaskRow | ExecutorRow)[]): number {
-  return victims.reduce((ms, { preemption }) => Math.max(ms, preemption?.endsMs ?? 0), 0);
 }

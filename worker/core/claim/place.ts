@@ -10,11 +10,12 @@ import { holdsResources } from "../facts/task.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { Opening } from "../state/claim-agenda.ts";
 import type { ClaimObstacle, ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
+import { preemptorOf } from "../state/index.ts";
 import type { AgentRow, TaskRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { claimKey, clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
-import { endMsOf, isDistant, UNKNOWN } from "./blockers.ts";
+import { endMsOf, isDistant, lastEndOf, UNKNOWN } from "./blockers.ts";
 import { personOf } from "./colleagues.ts";
 import { isLocal, select, shortlist, ZONE_WAIT_MS } from "./locality.ts";
 import { bestOf, countOf, Fitter, LAST_RESORT, UNKNOWN_SCORE, without } from "./openings.ts";
@@ -84,7 +85,9 @@ export function scoredOpenings(turn: Turn, fitter: Fitter, agent: AgentRow, aim:
   const isCatchingUp = aim !== "NOW" && takesFewer(state, fitter.claim);
   const plain = fitter.openingsOf(agent);
   if (plain.length === 0) return [];
-  const all = isCatchingUp ? gainsFirst(turn, fitter, agent, plain) : plain;
+  const ranked = isCatchingUp ? gainsFirst(turn, fitter, agent, plain) : plain;
+  const isRebuilt = state.index.hasVictims(fitter.key) && !state.claims.starts.has(fitter.key);
+  const all = isRebuilt ? ownVictimsFirst(state, fitter, agent, ranked) : ranked;
   const openings = (wantsGpus(fitter.claim) ? idleGpusFirst(fitter, agent, all) : all)
     .filter((it) => !isPaused || !isDistant(it.readyMs, nowMs))
     .map((it) => (isLate(it) ? { ...it, score: UNKNOWN_SCORE + LAST_RESORT } : it));
@@ -104,6 +107,26 @@ export function scoredOpenings(turn: Turn, fitter: Fitter, agent: AgentRow, aim:
     const rest = count > held ? [{ ...opening, count: count - held, score }] : [];
     return held > 0 ? [{ ...opening, count: held, score: -1 }, ...rest] : rest;
   });
+}
+
+/**
+ * A plan that is made again during a notice, as after a restart, leaves other claims the room of
+ * their victims. What it would leave them instead may be too scattered for their instances.
+ */
+function ownVictimsFirst(
+  { index }: MasterState,
+  fitter: Fitter,
+  agent: AgentRow,
+  openings: Opening[],
+): Opening[] {
+  const others = index
+    .tasksOfAgent(agent.id)
+    .filter((it) => holdsResources(it) && !(it.preemption && preemptorOf(it) === fitter.key));
+  if (!others.some(({ preemption }) => preemption)) return openings;
+  const lastMs = lastEndOf(index.victims(fitter.key));
+  return rescoredBeyond(openings, fitter.instancesBeside(agent, others), ({ score }) =>
+    Math.max(score, lastMs + 1),
+  );
 }
 
 /** Among waits of unknown length, a GPU that only lacks CPUs comes before one that is in use. */

@@ -30,6 +30,7 @@ import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { reviewBelowShare } from "./below-share.ts";
+import { lastEndOf } from "./blockers.ts";
 import {
   type Candidate,
   candidateOf,
@@ -39,7 +40,6 @@ import {
   ranksOf,
   roomBy,
 } from "./candidates.ts";
-import { lastEndOf } from "./choice.ts";
 import { raiseAbove, reviewEntitled } from "./entitled.ts";
 import { Fitter } from "./openings.ts";
 import { placeClaim, placeResized } from "./place.ts";
