@@ -19,7 +19,7 @@ import { topRole } from "../../resources/roles.ts";
 import { type Prng, prng } from "../../std/prng.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import type { OrderTerms, Shift } from "../allocator/use-order.ts";
-import { askedOf, hasBegun, unitOf } from "../facts/claim.ts";
+import { askedOf, hasBegun, mostOf, unitOf } from "../facts/claim.ts";
 import { outranks } from "../facts/role.ts";
 import { holdsResources } from "../facts/task.ts";
 import type { Precedence } from "../state/claim-agenda.ts";
@@ -29,7 +29,7 @@ import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { endMsOf, NEVER } from "./blockers.ts";
-import { personOf } from "./colleagues.ts";
+import { Colleagues, personOf } from "./colleagues.ts";
 import { gpuClaimants, isGpuFirst, mayWantGpus, orderFor } from "./gpus.ts";
 import { REVIEW_INTERVAL_MS, STALL_MS, updatePlan } from "./plans.ts";
 import { isWithinGuarantee } from "./queue.ts";
@@ -240,11 +240,15 @@ export function endIdlePrecedence(state: MasterState, launcher: Client): void {
  */
 export function followLeader(state: MasterState, task: TaskRow, losers: readonly Client[]): void {
   const { claims, tables } = state;
+  const colleagues = new Colleagues(state);
   const passed = losers.filter(({ role }) => !outranks(state, role, task.role)).map(clientKey);
   for (const [key, precedence] of claims.precedences) {
-    if (tables.plan.get(key)?.catchUp?.leader !== personOf(task)) continue;
     const claim = tables.claim.get(key);
     if (claim === undefined || clientKey(claim) !== clientKey(task)) continue;
+    if (personOf(claim) === personOf(task) || mostOf(claim) < 2 * claim.count) continue;
+    // The plan's `leader` may have lapsed for a moment, when this task's predecessor ended.
+    const lag = colleagues.lagOf(claim);
+    if (lag.leader !== personOf(task) || lag.with(timesOf(claim, 2 * unitOf(claim))) < 0) continue;
     const ahead = new Set([...precedence.ahead].filter((it) => !passed.includes(it)));
     claims.precedences.set(key, { ...precedence, ahead });
   }
