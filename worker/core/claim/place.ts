@@ -109,6 +109,9 @@ export function scoredOpenings(turn: Turn, fitter: Fitter, agent: AgentRow, aim:
   });
 }
 
+/** A claim may have thousands of victims, which a scan must not read for each agent. */
+const lastEnds = new WeakMap<Fitter, number>();
+
 /**
  * A plan that is made again during a notice, as after a restart, leaves other claims the room of
  * their victims. What it would leave them instead may be too scattered for their instances.
@@ -123,7 +126,8 @@ function ownVictimsFirst(
     .tasksOfAgent(agent.id)
     .filter((it) => holdsResources(it) && !(it.preemption && preemptorOf(it) === fitter.key));
   if (!others.some(({ preemption }) => preemption)) return openings;
-  const lastMs = lastEndOf(index.victims(fitter.key));
+  const lastMs = lastEnds.get(fitter) ?? lastEndOf(index.victims(fitter.key));
+  lastEnds.set(fitter, lastMs);
   return rescoredBeyond(openings, fitter.instancesBeside(agent, others), ({ score }) =>
     Math.max(score, lastMs + 1),
   );

@@ -243,6 +243,7 @@ export function followLeader(state: MasterState, task: TaskRow, losers: readonly
   const colleagues = new Colleagues(state);
   const passed = losers.filter(({ role }) => !outranks(state, role, task.role)).map(clientKey);
   for (const [key, precedence] of claims.precedences) {
+    if (!passed.some((it) => precedence.ahead.has(it))) continue;
     const claim = tables.claim.get(key);
     if (claim === undefined || clientKey(claim) !== clientKey(task)) continue;
     if (personOf(claim) === personOf(task) || mostOf(claim) < 2 * claim.count) continue;
