@@ -234,6 +234,10 @@ class Passer {
   #mayTrade({ atMs, key, hold }: Need): boolean {
     const { state } = this.#turn;
     if (atMs === 0 || isPreempting(state, key) || this.#gaps.isContested(key)) return false;
+    const holder = builtInOfPrincipal(state.tables.framework.get(hold.frameworkId)?.principal);
+    const hasGang = this.#fitter.claim.together || state.tables.claim.get(key)?.together;
+    // Most tasks end long before their limits, and an array would take back all that they free.
+    if (holder === "services" || !hasGang) return false;
     const team = topRole(this.#fitter.claim.role);
     const isShared = ({ name, quota }: RoleRow): boolean =>
       quota !== undefined &&
