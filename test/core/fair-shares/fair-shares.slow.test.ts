@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { expectStillOpen, openSeeds, seeds } from "../../support/search.ts";
 import { EXAMPLES } from "./examples.ts";
 import { judge } from "./judge.ts";
+import { outcomeOf } from "./outcome.ts";
 import { play } from "./play.ts";
 import { scenarioText } from "./report.ts";
 import { generate, type Scenario } from "./scenario.ts";
@@ -13,8 +14,8 @@ import { judgeStory } from "./stories/judge.ts";
 import { playStory } from "./stories/play.ts";
 import type { Story } from "./stories/story.ts";
 
-async function expectFair(scenario: Scenario): Promise<void> {
-  const { verdicts } = judge(scenario, await play(scenario));
+async function expectFair(given: Scenario): Promise<void> {
+  const { scenario, verdicts } = await outcomeOf(given);
   const unfair = verdicts.filter(({ isFair }) => !isFair).map(({ team }) => team.role);
   expect(unfair, scenarioText(scenario, verdicts)).toEqual([]);
 }
@@ -26,6 +27,11 @@ test.each(Object.keys(EXAMPLES))("the example %s is shared fairly", (name) =>
 test.each(seeds(2))("the cluster of seed %i is shared fairly", (seed) =>
   expectFair(generate(seed)),
 );
+
+test.each([
+  [20318, "a series of runs does not win every tie against frameworks without claims"],
+  [20399, "a role that has nothing for a moment gets precedence for only one of its frameworks"],
+])("seed %i: %s", (seed) => expectFair(generate(seed)));
 
 const SPARE_PAIRS = [
   ["offers", "offers"],

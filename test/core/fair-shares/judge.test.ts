@@ -32,3 +32,19 @@ test("a team needs less where separate agents have no room for its share", () =>
   const [verdict] = judge({ agents, teams: [team("a", { cpus: 3 })] }, [7.5]).verdicts;
   expect(verdict).toMatchObject({ share: expect.closeTo(13.33, 1), whole: 8, isFair: true });
 });
+
+test("a team needs only a start while smaller tasks keep its role above its share", () => {
+  const teams = [team("a"), team("b"), team("b", { cpus: 2 })];
+  const scenario = { agents: [{ cpus: 40, mem: 99 }], teams };
+  expect(fairness(scenario, [18.5, 21, 0.2])).toEqual([true, true, true]);
+  expect(fairness(scenario, [18.5, 21, 0])).toEqual([true, true, false]);
+  expect(fairness(scenario, [20, 19, 0.5])).toEqual([true, true, false]);
+});
+
+test("a team may lose one task to an array that waits for `parallel`", () => {
+  const teams = [team("a", { cpus: 4 }), team("b"), team("c"), team("d", { demand: 1 })];
+  const scenario = { agents: [{ cpus: 8, mem: 99 }], teams, weights: { b: 2, c: 3 } };
+  expect(judge(scenario, [1, 1, 2, 1]).verdicts[2].whole).toBe(1);
+  const endless = { ...scenario, teams: teams.with(3, { ...teams[3], kind: "service" }) };
+  expect(judge(endless, [1, 1, 2, 1]).verdicts[2].whole).toBe(2);
+});

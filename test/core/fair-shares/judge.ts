@@ -29,7 +29,8 @@ export interface Verdict {
  * A team needs 90% of its share, or to be within one task (one gang) of it. Where some tie order or
  * placement of whole tasks gives it even less, it needs 90% of that. No team may starve, unless it
  * is due less than one task and either only takes offers, or has another team in its role. That
- * team can keep the role above its share, and then the first task may take an hour to start.
+ * team can keep the role above its share, and then the first task may take an hour to start. If it
+ * does so with smaller tasks, more for the role would have to come from other roles' shares.
  */
 export function judge(scenario: Scenario, used: readonly number[]) {
   const { agents, teams } = scenario;
@@ -37,11 +38,21 @@ export function judge(scenario: Scenario, used: readonly number[]) {
   const total = sum(agents);
   const shares = fill(scenario, [total], 1 / SLICES, random);
   const trials = Array.from({ length: TRIALS }, () => fill(scenario, agents, 1, random));
+  const afterPauses = fillDuringPauses(scenario, random);
+  const shareOf = (counts: readonly number[], isCounted: (team: Team) => boolean): number => {
+    const counted = counts.map((count, at) => (isCounted(teams[at]) ? count : 0));
+    return dominantShare(useOf(teams, counted), total);
+  };
   const verdicts = teams.map((team, at): Verdict => {
     const [got, share] = [used[at], shares[at]];
-    const whole = Math.min(...trials.map((counts) => counts[at]));
-    const needed = Math.max(0, Math.min(0.9 * share, share - (team.members ?? 1), 0.9 * whole));
-    const sharesRole = teams.some((other) => other !== team && topOf(other) === topOf(team));
+    const whole = Math.min(...[...trials, ...afterPauses].map((counts) => counts[at]));
+    const isRelated = (other: Team): boolean => topOf(other) === topOf(team);
+    const isSmaller = ({ cpus, mem }: Team): boolean => cpus < team.cpus || mem < team.mem;
+    const isRoleFull =
+      shareOf(used, (it) => isRelated(it) && isSmaller(it)) > shareOf(shares, isRelated);
+    const least = Math.min(0.9 * share, share - (team.members ?? 1), 0.9 * whole);
+    const needed = isRoleFull ? 0 : Math.max(0, least);
+    const sharesRole = teams.some((other) => other !== team && isRelated(other));
     const mayWait = team.kind === "offers" || (sharesRole && whole === 0);
     const starves = got === 0 && (!mayWait || share >= 1);
     return { team, got, share, whole, needed, isFair: got >= needed && !starves };
@@ -49,6 +60,26 @@ export function judge(scenario: Scenario, used: readonly number[]) {
   const utilizationOf = (counts: readonly number[]) => dominantShare(useOf(teams, counts), total);
   const possible = trials.reduce((all, counts) => all + utilizationOf(counts), 0) / TRIALS;
   return { verdicts, utilization: utilizationOf(used), possibleUtilization: possible };
+}
+
+/**
+ * An array with `parallel` wants nothing until it learns that its task has ended, so others get that
+ * room. It takes the next room that is freed, and each result supposes that every team's is.
+ */
+function fillDuringPauses(scenario: Scenario, random: Prng): number[][] {
+  const { agents, teams } = scenario;
+  const pausing = teams.find(({ kind, demand }) => demand && ["array", "job"].includes(kind));
+  if (pausing === undefined) return [];
+  const others = {
+    ...scenario,
+    teams: teams.map((it) => (it === pausing ? { ...it, demand: 0 } : it)),
+  };
+  const lossOf = ({ cpus }: Team): number => Math.ceil((pausing.demand * pausing.cpus) / cpus);
+  return Array.from({ length: TRIALS }, () =>
+    fill(others, agents, 1, random).map((count, at) =>
+      teams[at] === pausing ? pausing.demand : Math.max(0, count - lossOf(teams[at])),
+    ),
+  );
 }
 
 /** Returns each team's tasks. `step` is the fraction of a task that is placed at a time. */

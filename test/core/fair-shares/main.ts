@@ -1,8 +1,7 @@
 /** `npm run fair-shares`: judges scenarios and stories outside vitest, a line for each. */
 import { parseArgs } from "node:util";
 import { EXAMPLES } from "./examples.ts";
-import { judge } from "./judge.ts";
-import { play } from "./play.ts";
+import { outcomeOf } from "./outcome.ts";
 import { percent, scenarioText, verdictText, worstFirst } from "./report.ts";
 import { generate, KINDS } from "./scenario.ts";
 import { NAMED_STORIES, runStories } from "./stories/command.ts";
@@ -61,9 +60,10 @@ if (stories.length > 0 && !(await runStories(stories, options))) process.exitCod
 async function runScenarios(names: readonly string[]): Promise<boolean> {
   const outcomes = [];
   for (const name of names) {
-    const scenario = EXAMPLES[name] ?? generate(Number(name), kinds);
     const before = process.cpuUsage();
-    const { verdicts, utilization, possibleUtilization } = judge(scenario, await play(scenario));
+    const { scenario, verdicts, utilization, possibleUtilization } = await outcomeOf(
+      EXAMPLES[name] ?? generate(Number(name), kinds),
+    );
     const [worst] = verdicts.toSorted(worstFirst);
     outcomes.push({ name, worst, utilization: utilization / possibleUtilization });
     if (names.length === 1) console.log(`${scenarioText(scenario, verdicts)}\n`);

@@ -148,16 +148,45 @@ export function reviewPrecedence(turn: Turn, claim: ClaimRow): void {
   const { state, random } = turn;
   const key = keyOf.claim(claim);
   const precedence = state.claims.precedences.get(key);
-  if (precedence && !precedence.isFirstOfSize) return;
+  // A claim that has won precedence becomes the first of its size when its client's last task ends.
+  if (precedence?.isFirstOfSize === false)
+    if (precedence.ahead.size === 0 || runsSameSize(state, claim)) return;
   if (!(precedence && hasKnownStart(turn, claim)) && runsSameSize(state, claim)) {
     // It may have launched on an ordinary offer since, which used up its precedence.
     state.claims.precedences.delete(key);
     if (!state.tables.plan.get(key)?.isRepeat) updatePlan(state, claim, { isRepeat: true });
-  } else if (precedence?.ahead.size !== 0)
-    setPrecedence(state, key, aheadOf(state, claim, { random, shifts: sizeShifts(state, claim) }), {
+  } else if (precedence?.ahead.size !== 0) {
+    const shifts = [...(sizeShifts(state, claim) ?? []), ...teamShifts(state, claim)];
+    setPrecedence(state, key, aheadOf(state, claim, { random, shifts }), {
       isFirstOfSize: true,
       isFirm: precedence?.isFirm === true,
     });
+  }
+}
+
+/**
+ * What the team's other clients will start through an earlier precedence. If that did not count, a
+ * team that has nothing for a moment would start a large task for each of its clients.
+ */
+function teamShifts({ claims, tables }: MasterState, claim: ClaimRow): readonly Shift[] {
+  const own = keyOf.claim(claim);
+  const shifts: Shift[] = [];
+  for (const key of claims.precedences.keys()) {
+    if (key === own) break;
+    const earlier = tables.claim.get(key);
+    if (earlier && areRelated(earlier, claim) && claims.starts.has(key))
+      shifts.push({ client: earlier, thousandths: timesOf(earlier, unitOf(earlier)) });
+  }
+  return shifts;
+}
+
+/**
+ * Call it when a claim enters the queue. Each run of a series makes a new claim, which must not win
+ * ties as new work does, even if it gets no plan until its predecessor has ended.
+ */
+export function noteRepeat(state: MasterState, claim: ClaimRow): void {
+  if (state.tables.plan.get(keyOf.claim(claim))?.isRepeat) return;
+  if (runsSameSize(state, claim)) updatePlan(state, claim, { isRepeat: true });
 }
 
 /**

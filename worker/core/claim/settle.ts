@@ -46,7 +46,7 @@ import {
   setObstacle,
   sharesDueMs,
 } from "./plans.ts";
-import { promoteOverdue, reviewPrecedence } from "./precedence.ts";
+import { noteRepeat, promoteOverdue, reviewPrecedence } from "./precedence.ts";
 import { beginReview, preemptFor, settleNotices } from "./preempt.ts";
 import { drawTicket, queueOf, readPositions } from "./queue.ts";
 import { meteredOf, type Promised, promise, promisedBefore, quotaObstacle } from "./quota.ts";
@@ -259,6 +259,7 @@ class Planner {
     claims.work -= QUEUE_WORK * state.tables.claim.size;
     for (const claim of queueOf(state)) {
       if (claim.ticket === undefined) drawTicket(state, claim);
+      if (!claims.ranks.has(keyOf.claim(claim))) noteRepeat(state, claim);
       applyBackoff(this.#turn, claim);
       if (pauseOf(state, claim, nowMs) !== undefined) continue;
       ranks.set(keyOf.claim(claim), ranks.size);
