@@ -19,6 +19,8 @@ import {
 
 /** Team `a` fills the cluster at this time. Work that comes earlier has room. */
 const CROWD_AT = 40;
+/** On every machine, these leave enough for all the work without `mem` that has CPUs. */
+const LARGE_MEMS = [3_500, 7_000];
 
 /** They apply in this order. Those without code change what the others add. */
 const FEATURES = {
@@ -199,6 +201,21 @@ const FEATURES = {
     it.repeat(1, 3, () => it.add({ type: "masterRestart", lasts: it.pick(0, 0, 20) })),
   lostCalls: (it) => it.glitch("lostCalls", it.pick(0.05, 0.2)),
   failedWrites: (it) => it.glitch("failedWrites", it.pick(0.02, 0.1)),
+  memory(it) {
+    it.service({ cpus: 1, mem: it.pick(...LARGE_MEMS) });
+    it.repeat(1, 2, () => it.batch({ cpus: 1, mem: it.pick(...LARGE_MEMS) }));
+    if (it.has("full"))
+      it.queue({ at: CROWD_AT - 5, role: it.role("a"), cpus: 1, mem: LARGE_MEMS[0] });
+  },
+  schedules: (it) =>
+    it.repeat(1, 2, () => it.batch({ kind: "job", isScheduled: true, instances: it.pick(1, 2) })),
+  budgets(it) {
+    it.service({ role: it.role("a"), cpus: 2, instances: 3, keep: it.pick(1, 2, 3) });
+    it.set({ type: "priority", role: "b", value: 20 });
+    it.preemptFor("b");
+  },
+  rollbacks: (it) =>
+    it.add({ type: "brokenUpdate", name: it.target().name, lasts: it.pick(20, 90) }),
 } satisfies Record<string, (draft: Draft) => unknown>;
 
 export type Feature = keyof typeof FEATURES;
@@ -219,6 +236,7 @@ export const THEMES: Readonly<Record<string, readonly Feature[]>> = {
     "failedWrites",
   ],
   room: ["full", "services", "volumes", "pools", "updates", "crashes", "refusals", "reboots"],
+  memory: ["full", "memory", "schedules", "budgets", "rollbacks", "crashes"],
   machines: ["fleets", "daemons", "cuts", "masterRestarts"],
   shares: ["people", "rivals", "subroles", "weights", "reclaiming", "masterRestarts"],
 };
@@ -238,6 +256,9 @@ const CENTRAL = [
 /** These take the most CPU time, and keep making room, which hides stalls. */
 const COSTLY = ["fleets", "people", "rivals"];
 
+/** Smaller seeds lack these, so that those of `found-seeds.ts` keep their scenarios. */
+const LATER = { fromSeed: 110_000, features: ["memory", "schedules", "budgets", "rollbacks"] };
+
 export function featuresOf(seed: number): Feature[] {
   const random = prng(seed).fork("features");
   // With few features, the judges have few excuses. With many, more pairs meet.
@@ -246,7 +267,7 @@ export function featuresOf(seed: number): Feature[] {
     COSTLY.includes(name) ? 0.1 : chance + (CENTRAL.includes(name) ? 0.15 : 0);
   return FEATURE_NAMES.filter((name) =>
     name === "full" ? isFullSeed(seed) : random.next() < chanceOf(name),
-  );
+  ).filter((name) => seed >= LATER.fromSeed || !LATER.features.includes(name));
 }
 
 export function generate(seed: number, features: readonly Feature[] = featuresOf(seed)): Scenario {

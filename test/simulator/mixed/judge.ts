@@ -14,6 +14,7 @@ import {
 import {
   type History,
   isCrashing,
+  isOdd,
   isService,
   makesClaims,
   RESOURCES,
@@ -212,8 +213,7 @@ function* judgeStarved(moments: Moments) {
         (amountOf(it.machines) * it.weight(name)) / sum(teams, it.weight);
       const isPlain = (own: Work) =>
         makesClaims(own) &&
-        !own.gpus &&
-        !own.shares &&
+        !isOdd(own) &&
         !own.host &&
         it.isPossible(own) &&
         // Work that is too large beside the reservations is reported as such.

@@ -7,6 +7,7 @@ import {
   isCrashing,
   isService,
   type Machine,
+  MEM_PER_CPU,
   RESOURCES,
   type Resource,
   type Size,
@@ -18,6 +19,7 @@ import {
 /** For an agent to reconnect, and for the minute in which its tasks are then spared. */
 export const RECOVERY_SECONDS = 120;
 const BOOT_SECONDS_MAX = 160;
+const FLEET_SIZE = { cpus: FLEET_CPUS, mem: FLEET_CPUS * MEM_PER_CPU };
 
 export type Placed = Work & Task;
 
@@ -68,16 +70,16 @@ export class Moment {
     this.actions = history.actions.filter((it) => it.at <= at);
     this.works = this.all("submit").filter((it) => this.all("cancel", it).length === 0);
     this.running = history.tasks.filter((it) => it.start <= at && at < it.end).map(this.placed);
-    this.fixed = history.machines.filter(
-      ({ name }) => !this.all("death").some((it) => it.machine === name),
-    );
+    this.fixed = history.machines
+      .filter(({ name }) => !this.all("death").some((it) => it.machine === name))
+      .map((it) => ({ ...it, mem: it.cpus * MEM_PER_CPU }));
     const booted = history.powered.filter(
       (it) => !it.hangs && it.start + BOOT_SECONDS_MAX <= at && at < it.end,
     );
     const named = history.fleets.flatMap(({ machines = [] }) => machines);
     this.machines = [
       ...this.fixed,
-      ...booted.map(({ name }) => ({ name, cpus: FLEET_CPUS, isTemporary: !named.includes(name) })),
+      ...booted.map(({ name }) => ({ name, ...FLEET_SIZE, isTemporary: !named.includes(name) })),
     ];
     this.waiting = this.works.filter((it) => this.lacking(it) > 0);
     const reserved = this.works
@@ -195,7 +197,7 @@ export class Moment {
     const daemons = amountOf(this.works.filter(({ kind }) => kind === "daemon"));
     const machines = [
       ...this.fixed,
-      ...Array.from({ length }, () => ({ name: "", cpus: FLEET_CPUS })),
+      ...Array.from({ length }, () => ({ name: "", ...FLEET_SIZE })),
     ];
     return this.fits(
       work,

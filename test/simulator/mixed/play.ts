@@ -17,6 +17,7 @@ import {
   isCrashing,
   isService,
   type Machine,
+  MEM_PER_CPU,
   type Report,
   type Scenario,
   type Task,
@@ -31,6 +32,15 @@ const REPORT_TIMES = [300, TIMES.settled, TIMES.release - 1, TIMES.deletion - 1]
 const END_MAX = TIMES.deletion + 7_200;
 /** More launches of one instance are a loop, even if the planner has slowed it down. */
 const LAUNCHES_MAX = 16;
+/** This version of a service never becomes healthy, and replaces half of the instances at once. */
+const BROKEN = {
+  version: -1,
+  behavior: { healthy: false, after: "5s", exits: 1 },
+  fields: {
+    healthChecks: [{ path: "/" }],
+    upgradeStrategy: { minimumHealthCapacity: 0.4, maximumOverCapacity: 0 },
+  },
+} as const;
 const FORCED = { force: true, anyway: true };
 
 /** With `until`, it ends at that time, with a report and the master's queue. */
@@ -71,6 +81,7 @@ class Player {
       launches.set(instance, (launches.get(instance) ?? 0) + 1);
       if (environment.RIMROCK_RUN_INSTANCE && launches.get(instance) > LAUNCHES_MAX)
         throw new Error(`Busy loop: ${instance} was launched over ${LAUNCHES_MAX} times`);
+      if (command === `${work.name} ${BROKEN.version}`) return BROKEN.behavior;
       const stops = work.usesNotice ? "never" : "0s";
       if (work.seconds === undefined) return { stops };
       // A length does not depend on other work, so that shrinking changes little.
@@ -150,10 +161,23 @@ class Player {
   async #act(action: Action): Promise<void> {
     if (action.type !== "submit" && action.name && !this.#live.has(action.name)) return;
     const isRefused = this.#agenda.some(({ ends }) => ends?.startsWith("refuse"));
+    const isBroken = this.#agenda.some(({ ends }) => ends === "brokenUpdate");
     // A fault may end with a command, so no glitch begins during one.
     const isEarly = GLITCHES.includes(action.type) && this.#faults().some(endsWithCommand);
-    const needsRights = ["submit", "scale", "update", "cancel"].includes(action.type);
-    if ((isRefused && needsRights) || isEarly || this.#isGlitching()) {
+    const needsRights = ["submit", "scale", "update", "cancel", "brokenUpdate"].includes(
+      action.type,
+    );
+    // A rollback needs its rights, and the deployment that it is to cancel.
+    const spoilsRollback = isBroken && /^(refuse|scale|update|cancel)/.test(action.type);
+    // Its schedule names the next minute.
+    const isOffSchedule = action.isScheduled && this.#now % 60 < 48;
+    if (
+      (isRefused && needsRights) ||
+      spoilsRollback ||
+      isEarly ||
+      isOffSchedule ||
+      this.#isGlitching()
+    ) {
       this.#agenda.push({ at: this.#now + 10, run: () => this.#act(action) });
       return;
     }
@@ -235,6 +259,12 @@ class Player {
       case "scale":
       case "update":
         return this.#deploy(work);
+      case "brokenUpdate": {
+        afterward(() => cli(`service cancel /${name} --yes`));
+        const service = serviceOf(work, this.#moment());
+        const broken = { ...service, ...BROKEN.fields, command: `${name} ${BROKEN.version}` };
+        return cluster.wait(cluster.operator.services.deploy(broken, FORCED));
+      }
       case "cancel":
         this.#live.delete(name);
         return cancel();
@@ -283,9 +313,11 @@ class Player {
       add(name, () => cluster.cli(`service delete /${name} --volumes --force --yes`));
     } else if (kind === "job") {
       // A reservation may have left its machine too small.
-      const input = JSON.stringify({ kind, ...batchOf(work) });
+      const minute = Math.floor(this.#now / 60) + 1;
+      const schedule = work.isScheduled ? { cron: `${minute} 0 1 1 *` } : undefined;
+      const input = JSON.stringify({ kind, ...batchOf(work), schedule });
       await cluster.cli("apply --file=- --anyway", { input });
-      await cluster.cli(`job run ${name}`);
+      if (!schedule) await cluster.cli(`job run ${name}`);
       add(name, () => cluster.cli(`job delete ${name} --yes`));
     } else if (kind === "framework") {
       const shape = { ...work, command: `${name} 0` };
@@ -376,7 +408,7 @@ function unlessRetryable(error): void {
 }
 
 function endsWithCommand({ type }: Action): boolean {
-  return type.startsWith("refuse") || type === "death";
+  return type.startsWith("refuse") || type === "death" || type === "brokenUpdate";
 }
 
 function secondsOf(ms = Infinity): number {
@@ -401,7 +433,7 @@ function taskOf({
 }
 
 function agentOf({ cpus, gpus = 0, shares }: Machine) {
-  const resources = `cpus:${cpus};mem:${cpus * 2_048};gpus:${gpus}`;
+  const resources = `cpus:${cpus};mem:${cpus * MEM_PER_CPU};gpus:${gpus}`;
   if (!shares) return { resources };
   return { resources: `${resources};${GPU_SHARE}:${shares}`, attributes: "gpu.shared:1" };
 }
@@ -411,6 +443,7 @@ function commonFields({
   role,
   user = "staff",
   cpus,
+  mem = 64,
   gpus,
   shares,
   host,
@@ -419,7 +452,7 @@ function commonFields({
 }: Work) {
   const devices = shares && { [GPU_SHARE]: shares };
   const constraints = host && [["hostname", "IS", host]];
-  return { name, role, user, cpus, mem: 64, gpus, devices, constraints, instances, ...fields };
+  return { name, role, user, cpus, mem, gpus, devices, constraints, instances, ...fields };
 }
 
 /** No fault makes it fail for good. */
@@ -443,6 +476,6 @@ function serviceOf(work: Work, now: Moment) {
     ...(volume && { volumes: [{ name: "data", size: "100M" }] }),
     ...(onePerHost && { constraints: [["hostname", "UNIQUE"]] }),
     instances: kind === "pool" ? 1 : now.wanted(work),
-    rimrock: { deadlineSeconds: 0, ...ofKind[kind] },
+    rimrock: { deadlineSeconds: 0, keep: work.keep, ...ofKind[kind] },
   };
 }

@@ -7,6 +7,7 @@ import { amountOf, Moment, type Placed, RECOVERY_SECONDS, slotsFor, unitOf } fro
 import {
   ENDLESS,
   isCrashing,
+  isOdd,
   isService,
   makesClaims,
   RESOURCES,
@@ -249,7 +250,8 @@ function isInEarlierTier(now: Moment, other: Work, work: Work): boolean {
   if ((other.gpus || other.shares) && !(work.gpus || work.shares)) return true;
   const shareOf = (it: Work, more = 0) => (now.useOf(teamOf(it)) + more) / now.weight(teamOf(it));
   const isBehind = shareOf(other, unitOf(other) * other.cpus) <= shareOf(work);
-  return isBehind && now.setting("policy").reclaimAfter !== undefined;
+  const isUnclear = [other, ...now.occupying].some(({ mem }) => mem);
+  return (isBehind || isUnclear) && now.setting("policy").reclaimAfter !== undefined;
 }
 
 /** Between teams. It underestimates the claimant's fair share, and overestimates the victim's. */
@@ -261,6 +263,7 @@ function mayReclaim(now: Moment, work: Work, victims: readonly Placed[]): boolea
   const active = [...now.occupying, ...now.waiting];
   if (now.rank(work, victim) !== 0 || now.waiting.some((it) => now.rank(it, work) > 0))
     return false;
+  if (active.some(({ mem }) => mem)) return false;
   const own = active.filter((it) => teamOf(it) === team);
   if (!work.gpus && [victim, ...own].some((it) => it.gpus || it.shares)) return false;
   const resource = work.gpus ? "gpus" : "cpus";
@@ -314,7 +317,11 @@ export function* judgeVictims(moments: Moments) {
       Math.abs(it.start - victim.end) < span &&
       makesClaims(it) &&
       (victim.spare || it.role !== victim.role);
-    if (!victim.spare && !last.notice(victim)) yield `${text}, but is not preemptible`;
+    const left = new Moment(last.history, victim.end).tasksOf(victim).length;
+    const mayBreakBudget =
+      last.all("quota").some(({ guarantee }) => guarantee) || near.some(mayEndClaim);
+    if (left < victim.keep && !mayBreakBudget) yield `${text}, below its budget`;
+    else if (!victim.spare && !last.notice(victim)) yield `${text}, but is not preemptible`;
     else if (!tasks.some(gains) && !near.some(mayEndClaim) && !mayReserve(last, victim))
       yield `${text}, and no other work started`;
   }
@@ -340,7 +347,7 @@ export function* judgeShares(moments: Moments) {
       const arePeople = poor.role === rich.role;
       const isWith = (queue: Work) => (it: Work) =>
         arePeople ? it.name === queue.name : teamOf(it) === teamOf(queue);
-      const isOdd = (it: Work) => it.gpus || it.shares;
+      if (poor.mem || rich.mem) continue;
       if (first.allowance(poor) < Infinity || first.running.filter(isWith(poor)).some(isOdd))
         continue;
       if (first.waiting.some((it) => isWith(poor)(it) && !queues.includes(it))) continue;

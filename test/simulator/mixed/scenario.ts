@@ -4,13 +4,14 @@ import type { Concern } from "../../../worker/sdk/attention/concerns.ts";
 /** Users and faults act until `storm`. Endless work is canceled at `release`. */
 export const TIMES = { storm: 480, settled: 900, release: 1_500, deletion: 1_860 };
 
-/** Memory is never scarce. `shares` are those of a shared GPU. */
-export const RESOURCES = ["cpus", "gpus", "shares"] as const;
+/** `shares` are those of a shared GPU. Work without `mem` takes too little of it to matter. */
+export const RESOURCES = ["cpus", "mem", "gpus", "shares"] as const;
 export type Resource = (typeof RESOURCES)[number];
-export type Size = { readonly cpus: number; readonly gpus?: number; readonly shares?: number };
+export type Size = Readonly<{ cpus: number; mem?: number; gpus?: number; shares?: number }>;
 export type Machine = Size & { readonly name: string; readonly isTemporary?: boolean };
 
 export const FLEET_CPUS = 4;
+export const MEM_PER_CPU = 2_048;
 /** The instances of a queue, which never becomes empty. */
 export const ENDLESS = 500;
 
@@ -29,6 +30,10 @@ export interface Work extends Size {
   readonly volume?: boolean;
   readonly host?: string;
   readonly onePerHost?: boolean;
+  /** A service's disruption budget. */
+  readonly keep?: number;
+  /** A job that starts on its schedule, and not by a command. */
+  readonly isScheduled?: boolean;
   /** More fields of its definition. The judges read only `priority`. */
   readonly fields?: object;
 }
@@ -47,7 +52,7 @@ type Command =
 /** A fault hits the work `name`, or its machine, which the player records as `machine`. */
 type Fault = { lasts: number } & (
   | { type: "reboot" | "cut" | "drain" | "death" | "agentCrash"; name: string; machine?: string }
-  | { type: "refuseUser" | "refuseRole"; name: string }
+  | { type: "refuseUser" | "refuseRole" | "brokenUpdate"; name: string }
   | { type: "masterRestart" | "runnerRestart" | "takeBack" }
   | { type: "brokenCommands"; verbs: readonly string[] }
   | { type: "lostCalls" | "failedWrites"; chance: number }
@@ -109,6 +114,11 @@ export function isService({ kind }: Pick<Work, "kind">): boolean {
 
 export function isCrashing(work: Work): boolean {
   return isService(work) && work.seconds !== undefined;
+}
+
+/** Whether CPUs alone do not tell its share. */
+export function isOdd({ mem, gpus, shares }: Work): boolean {
+  return Boolean(mem || gpus || shares);
 }
 
 export function makesClaims({ kind, spare }: Work): boolean {
