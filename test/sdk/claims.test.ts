@@ -24,13 +24,22 @@ test("claims go out in order, and omitted settings keep their values", async () 
   const budgets = [{ key: "web", keep: 2 }];
   await cluster.wait(
     Promise.all([
-      scheduler.claim([gang], { budgets, backfillRoles: ["lab"], wantsNotice: true }),
+      scheduler.claim([{ ...gang, backfillSeconds: 30, mayYield: true }], {
+        budgets,
+        backfillRoles: ["lab"],
+        wantsNotice: true,
+      }),
       scheduler.claim([], { wantsNotice: false }),
     ]),
   );
   const wire = { ...JOB, per_agent: 1, together: true, avoided_agents: ["A9"], limit_seconds: 60 };
   expect(sent()).toEqual([
-    { claims: [wire], budgets, backfill_roles: ["lab"], wants_notice: true },
+    {
+      claims: [{ ...wire, backfill_seconds: 30, may_yield: true }],
+      budgets,
+      backfill_roles: ["lab"],
+      wants_notice: true,
+    },
     { budgets, backfill_roles: ["lab"], wants_notice: false },
   ]);
 });
@@ -60,6 +69,7 @@ test.each<[readonly ResourceClaim[], string]>([
   [[{ ...JOB, id: "" }], "every claim needs an 'id'"],
   [[{ ...JOB, count: 0 }], "'count' must be a whole number from 1, not 0"],
   [[{ ...JOB, perAgent: 1.5 }], "'perAgent' must be a whole number from 1, not 1.5"],
+  [[{ ...JOB, backfillSeconds: 0 }], "'backfillSeconds' must be a number above 0, not 0"],
   [[{ ...JOB, limitSeconds: Number.NaN }], "'limitSeconds' must be a number above 0, not NaN"],
   [[{ ...JOB, resources: { mem: -1 } }], "'resources.mem' must be a number from 0, not -1"],
   [[{ ...JOB, resources: {} }], "'resources' needs an amount above 0"],

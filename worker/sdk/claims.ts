@@ -41,6 +41,13 @@ export interface ResourceClaim {
   /** The time limit that the tasks will have. */
   readonly limitSeconds?: number;
   /**
+   * The shortest time limit among the pending work of this size. With it, the claim may be offered
+   * room ahead of its turn, with a deadline; see `fitsOffer`.
+   */
+  readonly backfillSeconds?: number;
+  /** If true, no expected start is shown, because the framework may put other work first. */
+  readonly mayYield?: boolean;
+  /**
    * How many further instances of this size are pending. The claim grows by as many of them as it
    * may preempt for, or as its role lacks of a lent guarantee or of its fair share. Ignored with
    * `together`.
@@ -153,12 +160,15 @@ function callOf(rimrock: sharing.Requests): Omit<wire.Call, "framework_id"> {
   return { type: "REQUEST", request: { rimrock } };
 }
 
-function toWire({ perAgent, avoidedAgents, limitSeconds, ...same }: ResourceClaim): sharing.Claim {
+function toWire(claim: ResourceClaim): sharing.Claim {
+  const { perAgent, avoidedAgents, limitSeconds, backfillSeconds, mayYield, ...same } = claim;
   return {
     ...same,
     ...(perAgent !== undefined && { per_agent: perAgent }),
     ...(avoidedAgents && { avoided_agents: avoidedAgents }),
     ...(limitSeconds !== undefined && { limit_seconds: limitSeconds }),
+    ...(backfillSeconds !== undefined && { backfill_seconds: backfillSeconds }),
+    ...(mayYield && { may_yield: true }),
   };
 }
 
@@ -179,13 +189,16 @@ function requestsProblem({ claims = [], budgets = [] }: sharing.Requests): strin
 }
 
 function claimProblem(claim: sharing.Claim): string | undefined {
-  const { role, count = 1, per_agent: perAgent = 1, limit_seconds = 1, resources = {} } = claim;
+  const { role, count = 1, per_agent: perAgent = 1, resources = {} } = claim;
+  const { limit_seconds: limitSeconds = 1, backfill_seconds: backfillSeconds = 1 } = claim;
   if (!role) return "'role' is required";
   for (const [field, value] of Object.entries({ count, perAgent })) {
     if (!isWhole(value, 1)) return `'${field}' must be a whole number from 1, not ${value}`;
   }
-  if (!Number.isFinite(limit_seconds) || limit_seconds <= 0)
-    return `'limitSeconds' must be a number above 0, not ${limit_seconds}`;
+  for (const [field, value] of Object.entries({ limitSeconds, backfillSeconds })) {
+    if (!Number.isFinite(value) || value <= 0)
+      return `'${field}' must be a number above 0, not ${value}`;
+  }
   for (const [name, amount] of Object.entries(resources)) {
     if (!Number.isFinite(amount) || amount < 0)
       return `'resources.${name}' must be a number from 0, not ${amount}`;

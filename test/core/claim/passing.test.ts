@@ -24,6 +24,20 @@ function passing(claim: object = SHORT): Market {
   return market;
 }
 
+/** "lab" has a task on a4, and its claim `first` needs the two agents that are free tomorrow. */
+function besideOwnTask({ seconds, limit }: { seconds: number | undefined; limit: number }) {
+  const market = new Market(6, ["batch"]);
+  market.occupy(...[DAY, DAY, 5 * DAY].map((limitSeconds) => [{ cpus: 4, limitSeconds }]));
+  market.say("suppress batch");
+  for (const offer of market.offers("batch")) market.decline(offer);
+  market.subscribe("lab");
+  const offer = market.offers("lab").find(({ agentId }) => agentId === market.idOf("a4"));
+  market.launch(offer, [{ cpus: 4, limitSeconds: seconds }]);
+  market.quota("lab", "limits", limit);
+  const agents = ["a1", "a2"].map((it) => market.idOf(it));
+  return { market, first: { ...GANG, id: "first", role: "lab", resources: { cpus: 4 }, agents } };
+}
+
 test("a gang is offered all its room at once, with a deadline that is enforced", () => {
   const market = passing();
   const untilMs = market.standing("lab").expectedStartMs;
@@ -82,6 +96,68 @@ test.each([
   },
 );
 
+test.each([
+  [DAY / 2, 2],
+  [3 * DAY, 0],
+])(
+  "beside its team's task of %i s, a long gang gets %i offers from the quota of an earlier one",
+  (seconds, offers) => {
+    const { market, first } = besideOwnTask({ seconds, limit: 12 });
+    market.subscribe("bio");
+    market.claim("bio", {
+      ...GANG,
+      count: 3,
+      avoided_agents: [...first.agents, market.idOf("a4")],
+    });
+    const next = { ...GANG, id: "next", role: "lab", resources: { cpus: 2 } };
+    market.request("lab", { claims: [first, { ...next, backfill_seconds: 2 * DAY }] });
+    market.say("tick 1s");
+    expect(market.delivered("lab")).toHaveLength(offers);
+  },
+);
+
+test.each([
+  [DAY / 2, 2],
+  [2 * DAY, 0],
+])(
+  "a gang of %i s gets %i offers from the quota of an array whose first instance starts tomorrow",
+  (seconds, offers) => {
+    const market = new Market(4, ["batch"]);
+    market.occupy([{ cpus: 4, limitSeconds: DAY }], [{ cpus: 4, limitSeconds: 3 * DAY }]);
+    market.subscribe("lab");
+    market.quota("lab", "limits", 8);
+    const size = { role: "lab", resources: { cpus: 4 }, count: 2 };
+    const first = { ...size, id: "first", agents: ["a1", "a2"].map((it) => market.idOf(it)) };
+    const next = { ...size, ...GANG, id: "next", backfill_seconds: seconds };
+    market.request("lab", { claims: [first, next] });
+    market.say("tick 1s");
+    expect(market.delivered("lab")).toHaveLength(offers);
+  },
+);
+
+test.each([
+  ["prod", 1],
+  ["batch", 0],
+])(
+  "with a guarantee for %s, a long gang gets %i offers of room that tasks replace",
+  (role, offers) => {
+    const market = new Market(3, ["batch"]);
+    const [half, whole] = [2, 4].map((cpus) => [{ cpus, limitSeconds: DAY }]);
+    market.occupy(half, whole);
+    market.say("suppress batch");
+    for (const offer of market.offers("batch")) market.decline(offer);
+    market.quota(role, "guarantees", 4);
+    market.subscribe("lab");
+    const agents = ["a1", "a2"].map((it) => market.idOf(it));
+    market.claim("lab", { ...GANG, resources: { cpus: 2 }, agents });
+    market.subscribe("bio");
+    const gang = { together: true, resources: { cpus: 2 }, agents: agents.slice(0, 1) };
+    market.claim("bio", { ...gang, limit_seconds: 2 * DAY, backfill_seconds: 2 * DAY });
+    market.say("tick 1s");
+    expect(market.delivered("bio")).toHaveLength(offers);
+  },
+);
+
 test("room that a passing gang ignores returns to its hold", () => {
   const market = passing();
   market.say("tick 30s");
@@ -119,4 +195,24 @@ test("the planner needs no timer before a hold's known start, so that the master
   const { claims, tables } = market.host.state;
   expect(claims.wakeAtMs()).toBeUndefined();
   expect(tables.plan.rows()[0].stalledMs).toBeGreaterThan(market.standing("lab").expectedStartMs);
+});
+
+test.each([
+  [12, undefined],
+  [8, "QUOTA"],
+])("with a limit of %i, a start that needs 8 CPUs beside 4 has the doubt %s", (limit, doubt) => {
+  const { market, first } = besideOwnTask({ seconds: 3 * DAY, limit });
+  market.request("lab", { claims: [first] });
+  const standing = market.standing("lab");
+  expect([standing.doubt, standing.expectedStartMs === undefined]).toEqual([doubt, !!doubt]);
+});
+
+test.each([
+  [16, undefined],
+  [12, "QUOTA"],
+])("with a limit of %i, a start before other work of the team has the doubt %s", (limit, doubt) => {
+  const { market, first } = besideOwnTask({ seconds: 3 * DAY, limit });
+  const next = { id: "next", role: "lab", resources: { cpus: 4 }, agents: [market.idOf("a3")] };
+  market.request("lab", { claims: [first, next] });
+  expect(market.standing("lab").doubt).toBe(doubt);
 });

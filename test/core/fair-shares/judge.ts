@@ -63,7 +63,7 @@ export function judge(scenario: Scenario, used: readonly number[]) {
 }
 
 /**
- * An array with `parallel` wants nothing until it learns that its task has ended, so others get that
+ * An array with `parallel` wants nothing until it learns of its task's end, so others get that
  * room. It takes the next room that is freed, and each result supposes that every team's is.
  */
 function fillDuringPauses(scenario: Scenario, random: Prng): number[][] {

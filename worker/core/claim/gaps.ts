@@ -1,29 +1,23 @@
 /** The idle room of agents, and the part of it that work can use without delaying any hold. */
 
 import { add, common } from "../../resources/algebra.ts";
-import { addQuantities, quantityOf } from "../../resources/quantities.ts";
-import type { Quantities, Resources } from "../../resources/resource.ts";
+import type { Resources } from "../../resources/resource.ts";
 import { notShared } from "../../resources/shared.ts";
 import { defined } from "../../std/assert.ts";
 import { prng } from "../../std/prng.ts";
 import { amountIn } from "../allocator/minimum.ts";
-import { unitOf } from "../facts/claim.ts";
-import { countedSizeOf } from "../facts/gpus.ts";
-import { holdsResources } from "../facts/task.ts";
 import { isLoan } from "../offer/offer.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { Opening } from "../state/claim-agenda.ts";
-import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
+import type { HoldRow } from "../state/claim-rows.ts";
 import type { AgentRow, OfferRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { neededMsOf } from "./backfill.ts";
-import { endMsOf, UNKNOWN } from "./blockers.ts";
 import { hasRoomFor, inFillOrder, openAmounts } from "./fill-order.ts";
 import { claimKeyOf, Fitter, holdsInOrder, occupantsOf, without } from "./openings.ts";
 import { clientsAhead } from "./precedence.ts";
-import { countedIn, quotaShort } from "./quota-victims.ts";
+import { QuotaForecast } from "./quota-forecast.ts";
 
 /** A framework gets this long to answer an offer, before its room counts as idle. */
 const SETTLE_MS = 1_000;
@@ -51,14 +45,15 @@ export interface Gap {
 
 /** Lasts while no row changes. */
 export class Gaps {
+  readonly quota: QuotaForecast;
   readonly #turn: Turn;
   #held: readonly Gap[] | undefined;
   readonly #contested = new Map<string, boolean>();
-  readonly #quotaMs = new Map<string, number>();
   readonly #substitutes = new Map<string, readonly Opening[]>();
 
   constructor(turn: Turn) {
     this.#turn = turn;
+    this.quota = new QuotaForecast(turn.state);
   }
 
   /** Those of the agents with holds. */
@@ -84,16 +79,6 @@ export class Gaps {
       if (gap && fitter.instancesIn(common(gap.idle, fitter.usableOf(agent))) > 0) found.push(gap);
     }
     return found;
-  }
-
-  /** When time limits will have freed the quota that the claim lacks: 0 if none, or if unknown. */
-  quotaMsOf(key: string): number {
-    const { state } = this.#turn;
-    const claim = state.allocation.hasQuota() ? state.tables.claim.get(key) : undefined;
-    if (claim === undefined || state.claims.starts.get(key) === undefined) return 0;
-    const atMs = this.#quotaMs.get(key) ?? quotaReadyMs(state, claim);
-    this.#quotaMs.set(key, atMs);
-    return atMs < UNKNOWN ? atMs : 0;
   }
 
   /** Whether a client is offered what the claim's holds gain, before the claim gets it. */
@@ -145,36 +130,11 @@ export class Gaps {
     const idle = holds.reduce((sum, it) => add(sum, scalarsIn(it.resources)), open);
     const needs = holds.map((hold) => {
       const key = claimKeyOf(hold);
-      const atMs = Math.max(neededMsOf(state, hold, agent), this.quotaMsOf(key));
+      const atMs = Math.max(neededMsOf(state, hold, agent), this.quota.readyMsOf(key));
       return { hold, key, atMs: atMs > nowMs ? atMs : 0 };
     });
     return { agent, open, idle, needs };
   }
-}
-
-/** It counts other claims' holds as free, so it may be too early, but never too late. */
-function quotaReadyMs(state: MasterState, claim: ClaimRow): number {
-  const [count, size] = [unitOf(claim), countedSizeOf(state, claim)];
-  const short = quotaShort(state, claim, { count, horizon: "NOW" });
-  if (short.length === 0) return 0;
-  const holds = state.tables.hold.rows().filter((it) => claimKeyOf(it) !== keyOf.claim(claim));
-  const tasks = state.tables.task.rows().filter(holdsResources);
-  const ends = [
-    ...holds.map((row) => ({ row, endMs: 0 })),
-    ...tasks.map((row) => ({ row, endMs: endMsOf(state, row) })),
-  ].sort((a, b) => a.endMs - b.endMs);
-  state.claims.work -= ends.length;
-  const times = short.map(({ left, isFreedBy }) => {
-    let freed: Quantities = {};
-    const isEnough = ([kind, amount]: [string, number]): boolean =>
-      amount + quantityOf(freed, kind) >= count * quantityOf(size, kind);
-    for (const { row, endMs } of ends.filter((it) => isFreedBy(it.row.role))) {
-      freed = addQuantities(freed, countedIn(state, [row]));
-      if (Object.entries(left).every(isEnough)) return endMs;
-    }
-    return UNKNOWN;
-  });
-  return Math.max(...times);
 }
 
 /** Passing reads all agents, so it is rarer in a large cluster: a second for each thousand. */

@@ -8,7 +8,6 @@ import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import { gpuFillRank } from "../../protocol/gpu-attributes.ts";
 import type { AgentId } from "../../protocol/ids.ts";
 import { add, common, contains, equals } from "../../resources/algebra.ts";
-import { isEmptyQuantities } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { defined } from "../../std/assert.ts";
@@ -21,7 +20,7 @@ import { rescindOffer } from "../offer/offer.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { Opening } from "../state/claim-agenda.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
-import type { OfferRow, RoleRow } from "../state/rows.ts";
+import type { OfferRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
@@ -36,6 +35,7 @@ import { release } from "./plans.ts";
 import { isFinal } from "./queue.ts";
 import type { Promised } from "./quota.ts";
 import { allowedGrowth, meteredOf, promise, quotaObstacle } from "./quota.ts";
+import type { Due } from "./quota-forecast.ts";
 import { pauseOf, waitingOf } from "./standing.ts";
 
 /** For the launch to reach the master. */
@@ -132,8 +132,6 @@ function passersOf(turn: Turn, claim: ClaimRow, gaps: Gaps): readonly Passer[] {
   return terms.map((it) => new Passer(turn, claim, gaps, it));
 }
 
-type Due = Pick<Need, "key" | "atMs">;
-
 interface Terms {
   readonly limitMs: number;
   /** Whether the claim with this key must not be delayed. */
@@ -161,7 +159,7 @@ class Passer {
     const places = this.#choosePlaces();
     const isOwn = ({ delivery }: OfferRow): boolean => delivery?.claimId === claim.id;
     if (places.length === 0 || index.offersOfFramework(claim.frameworkId).some(isOwn)) return false;
-    const plans = this.#plansUnderQuota();
+    const plans = this.#gaps.quota.plans();
     if (!this.#leavesQuota(places, plans)) return false;
     const displaced = places.flatMap((it) => this.#displacedFrom(it));
     if (!this.#takeFromHolds(places)) return false;
@@ -193,30 +191,31 @@ class Passer {
       );
   }
 
-  /** Where there are quotas, a plan on other agents may need what the passing work takes. */
-  #plansUnderQuota(): readonly Due[] {
-    const { allocation, claims } = this.#turn.state;
-    if (!allocation.hasQuota()) return [];
-    return Array.from(claims.starts, ([key, startMs = 0]) => ({
-      key,
-      atMs: Math.max(startMs, this.#gaps.quotaMsOf(key)),
-    }));
-  }
-
-  /** Whether quota covers the places together with the plans that may be due before they end. */
+  /**
+   * Whether quota covers the places together with the plans that may be due before they end, and
+   * with each of these plans beside the tasks that may still run at its start.
+   */
   #leavesQuota(places: readonly Place[], plans: readonly Due[]): boolean {
     const { state } = this.#turn;
     if (!state.allocation.hasQuota()) return true;
-    const promised: Promised = new Map();
-    for (const { key } of plans.filter((it) => this.#blocks(it))) {
-      const holds = state.index.holdsOfClaim(key);
-      if (holds[0]) promise(promised, holds[0].role, meteredOf(state, holds));
-    }
     const metered = meteredOf(
       state,
       places.map(({ agentId, room }) => ({ agentId, wanted: room })),
     );
-    return quotaObstacle(state, this.#fitter.claim, { metered, promised }) === undefined;
+    const fitsBeside = (dues: readonly Due[], tasks: Promised = new Map()): boolean => {
+      const promised = new Map(tasks);
+      for (const { key } of dues) {
+        const holds = state.index.holdsOfClaim(key);
+        if (holds[0]) promise(promised, holds[0].role, meteredOf(state, holds));
+      }
+      return quotaObstacle(state, this.#fitter.claim, { metered, promised }) === undefined;
+    };
+    const blocking = plans.filter((it) => this.#blocks(it));
+    const timed = blocking.filter(({ atMs }) => atMs > 0);
+    return (
+      fitsBeside(blocking) &&
+      timed.every((it) => fitsBeside([it], this.#gaps.quota.useAt(it.atMs).staying))
+    );
   }
 
   #canWait({ atMs }: Due): boolean {
@@ -238,11 +237,11 @@ class Passer {
     const hasGang = this.#fitter.claim.together || state.tables.claim.get(key)?.together;
     // Most tasks end long before their limits, and an array would take back all that they free.
     if (holder === "services" || !hasGang) return false;
-    const team = topRole(this.#fitter.claim.role);
-    const isShared = ({ name, quota }: RoleRow): boolean =>
-      quota !== undefined &&
-      (!isEmptyQuantities(quota.guarantees) || (name === team && name === topRole(hold.role)));
-    return !state.allocation.hasQuota() || !state.tables.role.rows().some(isShared);
+    if (!state.allocation.hasQuota()) return true;
+    const team = topRole(hold.role);
+    const sharesQuota =
+      team === topRole(this.#fitter.claim.role) && state.tables.role.get(team)?.quota !== undefined;
+    return !sharesQuota && !this.#gaps.quota.mayWithhold(team, atMs);
   }
 
   /** Empty unless all instances fit. Holds move only if there is no other way. */

@@ -19,6 +19,7 @@ import { claimKey, keyOf } from "../state/tables.ts";
 import { blockersOf, UNKNOWN } from "./blockers.ts";
 import { Fitter } from "./openings.ts";
 import { isFinal, queueOf } from "./queue.ts";
+import { mayLackQuota } from "./quota-doubt.ts";
 import { Rivals } from "./rivals.ts";
 
 export { isFinal };
@@ -42,7 +43,7 @@ export interface Outlook {
   /** The latest time at which all its waiting instances have their resources. */
   readonly expectedStartMs?: number | undefined;
   /** PARTIAL: it holds for only some of its instances. CONTESTED: other work can go first. */
-  readonly doubt?: "NO_TIME_LIMIT" | "PARTIAL" | "CONTESTED" | "MAINTENANCE";
+  readonly doubt?: "NO_TIME_LIMIT" | "PARTIAL" | "CONTESTED" | "QUOTA" | "MAINTENANCE";
 }
 
 export interface ClaimStanding extends Outlook {
@@ -96,6 +97,7 @@ export function outlookOf(
     fitter.meetsMaintenance(agent, claim.together ? startMs : Math.min(startMs, times[at] ?? 0)),
   );
   if (isLate) return { doubt: "MAINTENANCE" };
+  if (mayLackQuota(state, claim, waiting)) return { doubt: "QUOTA" };
   // Each separate instance needs precedence anew, unless tasks are preempted for all at once.
   const isLastInstance = claim.together || waiting === 1 || state.index.hasVictims(key);
   const isContested =

@@ -27,6 +27,7 @@ const DOUBTS = {
   NO_TIME_LIMIT: "not all of those tasks have a time limit",
   PARTIAL: "it holds resources for only some of its instances",
   CONTESTED: "other work that wants resources can still go first",
+  QUOTA: "it may also have to wait for quota",
   MAINTENANCE: "it could run into the maintenance window of an agent",
 } as const;
 
@@ -69,7 +70,7 @@ function statusReason(standing: ClaimStanding, waits: Waits): string {
 
 function stalledReason(leftMs: number): string {
   return (
-    "It waited an hour for tasks that have no time limit or over 24 h left, so it released its " +
+    "It waited an hour for tasks that have no time limit or over 14 days left, so it released its " +
     "resources and moved to the back of the queue. It starts when there is room, and holds " +
     `resources again in ${formatSpan(Math.max(1_000, leftMs))}.`
   );

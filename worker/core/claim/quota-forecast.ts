@@ -1,0 +1,120 @@
+/** What time limits tell about future quota, so that passing work takes none from earlier plans. */
+
+import { addQuantities, quantityOf } from "../../resources/quantities.ts";
+import type { Quantities } from "../../resources/resource.ts";
+import { topRole } from "../../resources/roles.ts";
+import { least } from "../../std/least.ts";
+import { unitOf } from "../facts/claim.ts";
+import { countedSizeOf } from "../facts/gpus.ts";
+import { holdsResources, isEndless } from "../facts/task.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
+import type { TaskRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { keyOf } from "../state/tables.ts";
+import { neededMsOf } from "./backfill.ts";
+import { endMsOf, UNKNOWN } from "./blockers.ts";
+import { claimKeyOf } from "./openings.ts";
+import { type Promised, promise } from "./quota.ts";
+import { countedIn, quotaShort } from "./quota-victims.ts";
+
+/** A claim with holds, and when it first needs its room and quota: 0 if now, or if unknown. */
+export interface Due {
+  readonly key: string;
+  readonly atMs: number;
+}
+
+/** Lasts while no row changes. */
+export class QuotaForecast {
+  readonly #state: MasterState;
+  #plans: readonly Due[] | undefined;
+  readonly #readyMs = new Map<string, number>();
+  readonly #use = new Map<number, { readonly ending: Promised; readonly staying: Promised }>();
+
+  constructor(state: MasterState) {
+    this.#state = state;
+  }
+
+  /** Empty without quotas, because a plan on other agents then needs nothing of passing work's. */
+  plans(): readonly Due[] {
+    const { allocation, claims } = this.#state;
+    if (!allocation.hasQuota()) return [];
+    this.#plans ??= Array.from(claims.starts.keys(), (key) => ({
+      key,
+      atMs: Math.max(this.#firstRoomMsOf(key), this.readyMsOf(key)),
+    }));
+    return this.#plans;
+  }
+
+  /** When time limits will have freed the quota that the claim lacks: 0 if none, or if unknown. */
+  readyMsOf(key: string): number {
+    const state = this.#state;
+    const claim = state.allocation.hasQuota() ? state.tables.claim.get(key) : undefined;
+    if (claim === undefined || state.claims.starts.get(key) === undefined) return 0;
+    const atMs = this.#readyMs.get(key) ?? quotaReadyMs(state, claim);
+    this.#readyMs.set(key, atMs);
+    return atMs < UNKNOWN ? atMs : 0;
+  }
+
+  /** By team, the use of the tasks that must end by then, and of those that may end later. */
+  useAt(atMs: number): { readonly ending: Promised; readonly staying: Promised } {
+    const state = this.#state;
+    const known = this.#use.get(atMs);
+    if (known) return known;
+    const use = { ending: new Map(), staying: new Map() };
+    const canEnd = (it: TaskRow): boolean => holdsResources(it) && !isEndless(state.tables, it);
+    for (const task of state.tables.task.rows().filter(canEnd)) {
+      const sums = endMsOf(state, task) <= atMs ? use.ending : use.staying;
+      promise(sums, task.role, countedIn(state, [task]));
+    }
+    state.claims.work -= state.tables.task.size;
+    this.#use.set(atMs, use);
+    return use;
+  }
+
+  /** Whether another team's guarantee may keep room that its tasks free by then from the role. */
+  mayWithhold(role: string, atMs: number): boolean {
+    const guaranteed = this.#state.tables.role
+      .rows()
+      .filter(
+        ({ name, quota }) => name !== topRole(role) && Object.keys(quota?.guarantees ?? {})[0],
+      );
+    return guaranteed.some(({ name }) => this.useAt(atMs).ending.has(name));
+  }
+
+  /** An array needs quota as soon as its first instance has room. */
+  #firstRoomMsOf(key: string): number {
+    const state = this.#state;
+    const holds = state.index.holdsOfClaim(key);
+    state.claims.work -= holds.length;
+    const times = holds.map((hold) => {
+      const agent = state.tables.agent.get(hold.agentId);
+      return agent ? neededMsOf(state, hold, agent) : 0;
+    });
+    return least(times) ?? 0;
+  }
+}
+
+/** It counts other claims' holds as free, so it may be too early, but never too late. */
+function quotaReadyMs(state: MasterState, claim: ClaimRow): number {
+  const [count, size] = [unitOf(claim), countedSizeOf(state, claim)];
+  const short = quotaShort(state, claim, { count, horizon: "NOW" });
+  if (short.length === 0) return 0;
+  const holds = state.tables.hold.rows().filter((it) => claimKeyOf(it) !== keyOf.claim(claim));
+  const tasks = state.tables.task.rows().filter(holdsResources);
+  const ends = [
+    ...holds.map((row) => ({ row, endMs: 0 })),
+    ...tasks.map((row) => ({ row, endMs: endMsOf(state, row) })),
+  ].sort((a, b) => a.endMs - b.endMs);
+  state.claims.work -= ends.length;
+  const times = short.map(({ left, isFreedBy }) => {
+    let freed: Quantities = {};
+    const isEnough = ([kind, amount]: [string, number]): boolean =>
+      amount + quantityOf(freed, kind) >= count * quantityOf(size, kind);
+    for (const { row, endMs } of ends.filter((it) => isFreedBy(it.row.role))) {
+      freed = addQuantities(freed, countedIn(state, [row]));
+      if (Object.entries(left).every(isEnough)) return endMs;
+    }
+    return UNKNOWN;
+  });
+  return Math.max(...times);
+}
