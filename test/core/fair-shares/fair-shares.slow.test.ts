@@ -31,6 +31,7 @@ test.each(seeds(2))("the cluster of seed %i is shared fairly", (seed) =>
 test.each([
   [20318, "a series of runs does not win every tie against frameworks without claims"],
   [20399, "a role that has nothing for a moment gets precedence for only one of its frameworks"],
+  [20618, "a service keeps its claim when one of its instances exits"],
 ])("seed %i: %s", (seed) => expectFair(generate(seed)));
 
 const SPARE_PAIRS = [

@@ -41,6 +41,14 @@ test("a team needs only a start while smaller tasks keep its role above its shar
   expect(fairness(scenario, [20, 19, 0.5])).toEqual([true, true, false]);
 });
 
+test("a team bears its part of the room that is idle for a gang, but not of more", () => {
+  const teams = [team("a"), team("b", { kind: "gangs", members: 8 })];
+  const scenario = { agents: [{ cpus: 80, mem: 99 }], teams };
+  expect(fairness(scenario, [35, 41])).toEqual([true, true]);
+  expect(fairness(scenario, [35, 45])).toEqual([false, true]);
+  expect(fairness(scenario, [33, 36])).toEqual([false, true]);
+});
+
 test("a team may lose one task to an array that waits for `parallel`", () => {
   const teams = [team("a", { cpus: 4 }), team("b"), team("c"), team("d", { demand: 1 })];
   const scenario = { agents: [{ cpus: 8, mem: 99 }], teams, weights: { b: 2, c: 3 } };

@@ -31,6 +31,8 @@ export interface Verdict {
  * is due less than one task and either only takes offers, or has another team in its role. That
  * team can keep the role above its share, and then the first task may take an hour to start. If it
  * does so with smaller tasks, more for the role would have to come from other roles' shares.
+ *
+ * Room is idle while a gang collects it, half of a gang on average. All teams bear that loss.
  */
 export function judge(scenario: Scenario, used: readonly number[]) {
   const { agents, teams } = scenario;
@@ -43,6 +45,10 @@ export function judge(scenario: Scenario, used: readonly number[]) {
     const counted = counts.map((count, at) => (isCounted(teams[at]) ? count : 0));
     return dominantShare(useOf(teams, counted), total);
   };
+  const utilizationOf = (counts: readonly number[]) => shareOf(counts, () => true);
+  const possible = trials.reduce((all, counts) => all + utilizationOf(counts), 0) / TRIALS;
+  const gang = Math.max(...teams.map((it) => dominantShare(useOf([it], [it.members ?? 0]), total)));
+  const busy = Math.min(1, Math.max(utilizationOf(used) / possible, 1 - gang / 2));
   const verdicts = teams.map((team, at): Verdict => {
     const [got, share] = [used[at], shares[at]];
     const whole = Math.min(...[...trials, ...afterPauses].map((counts) => counts[at]));
@@ -50,15 +56,13 @@ export function judge(scenario: Scenario, used: readonly number[]) {
     const isSmaller = ({ cpus, mem }: Team): boolean => cpus < team.cpus || mem < team.mem;
     const isRoleFull =
       shareOf(used, (it) => isRelated(it) && isSmaller(it)) > shareOf(shares, isRelated);
-    const least = Math.min(0.9 * share, share - (team.members ?? 1), 0.9 * whole);
+    const least = Math.min(0.9 * share * busy, share * busy - (team.members ?? 1), 0.9 * whole);
     const needed = isRoleFull ? 0 : Math.max(0, least);
     const sharesRole = teams.some((other) => other !== team && isRelated(other));
     const mayWait = team.kind === "offers" || (sharesRole && whole === 0);
     const starves = got === 0 && (!mayWait || share >= 1);
     return { team, got, share, whole, needed, isFair: got >= needed && !starves };
   });
-  const utilizationOf = (counts: readonly number[]) => dominantShare(useOf(teams, counts), total);
-  const possible = trials.reduce((all, counts) => all + utilizationOf(counts), 0) / TRIALS;
   return { verdicts, utilization: utilizationOf(used), possibleUtilization: possible };
 }
 

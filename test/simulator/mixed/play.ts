@@ -181,8 +181,11 @@ class Player {
       this.#agenda.push({ at: this.#now + 10, run: () => this.#act(action) });
       return;
     }
+    // Without instances, a broken update would succeed.
+    const target = this.#live.get(action.name)?.work;
+    if (action.type === "brokenUpdate" && this.#moment().wanted(target) === 0) return;
     // A framework that loses its role is removed, as in Mesos, and nobody would start it again.
-    const { role } = this.#live.get(action.name)?.work ?? {};
+    const { role } = target ?? {};
     const isRemoved = ({ work }) => work.kind === "framework" && work.role === role;
     if (action.type === "refuseRole" && [...this.#live.values()].some(isRemoved)) return;
     const task = this.#cluster
@@ -260,8 +263,8 @@ class Player {
       case "update":
         return this.#deploy(work);
       case "brokenUpdate": {
-        afterward(() => cli(`service cancel /${name} --yes`));
         const service = serviceOf(work, this.#moment());
+        afterward(() => cli(`service cancel /${name} --yes`));
         const broken = { ...service, ...BROKEN.fields, command: `${name} ${BROKEN.version}` };
         return cluster.wait(cluster.operator.services.deploy(broken, FORCED));
       }

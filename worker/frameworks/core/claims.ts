@@ -237,7 +237,9 @@ export class Claims {
       const sizes = firsts.get(needs.role) ?? new Map<string, Size>();
       firsts.set(needs.role, sizes);
       if (each.isKept) {
-        sizes.set(id, { first: each, isDue: isDue(sinceMs, each.claimAfterMs), others: 0 });
+        // A claim that is withdrawn for a moment loses what it has collected for other instances.
+        const afterMs = this.has(id) ? 0 : each.claimAfterMs;
+        sizes.set(id, { first: each, isDue: isDue(sinceMs, afterMs), others: 0 });
         kept.set(needs.role, (kept.get(needs.role) ?? 0) + 1);
         continue;
       }
