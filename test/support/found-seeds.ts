@@ -231,6 +231,8 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     },
     { seed: 105991, bug: "a start was shown although runs at a person's limit could go first" },
     { seed: 106044, bug: "a gang showed the expected start of the first gang of its size" },
+    { seed: 110407, bug: "a start was shown although a guarantee kept the free room" },
+    { seed: 110542, bug: "a person who caught up kept waiting for another team's time limit" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },

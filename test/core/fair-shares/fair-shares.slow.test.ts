@@ -32,6 +32,8 @@ test.each([
   [20318, "a series of runs does not win every tie against frameworks without claims"],
   [20399, "a role that has nothing for a moment gets precedence for only one of its frameworks"],
   [20618, "a service keeps its claim when one of its instances exits"],
+  [20890, "a job that launches again and again does not win every tie"],
+  [20927, "a large task passes a stuck claim that its sibling's small tasks pass"],
 ])("seed %i: %s", (seed) => expectFair(generate(seed)));
 
 const SPARE_PAIRS = [

@@ -111,10 +111,13 @@ function* judgeAttempts(moments: Moments) {
 /** The master does not count the tasks of an unreachable agent, and stops none at its return. */
 function knownTo(now: Moment) {
   const gaps = [...now.all("cut"), ...now.all("agentCrash")];
-  // A service's instance has the quota of the crashed one that it succeeds.
+  // A service's instance has the quota of the one that it succeeds after a crash or a quick reboot.
   const startOf = (task: Placed) => {
     const crashed = (isService(task) ? now.started(task) : []).findLast(
-      (it) => it.state === "failed" && it.machine === task.machine && it.end <= task.start,
+      (it) =>
+        (it.state === "failed" || (it.state === "lost" && task.start < it.end + 60)) &&
+        it.machine === task.machine &&
+        it.end <= task.start,
     );
     return crashed && crashed.start < task.start ? startOf(now.placed(crashed)) : task.start;
   };

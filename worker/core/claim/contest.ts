@@ -24,7 +24,7 @@ import type { Turn } from "../state/turn.ts";
 import { gpuClaimants, isGpuFirst } from "./gpus.ts";
 import { holdsInOrder } from "./openings.ts";
 import type { Outbox } from "./outbox.ts";
-import { clientsAhead, followLeader, ORDER_WORK, winPrecedence } from "./precedence.ts";
+import { clientsAhead, followWinner, ORDER_WORK, winPrecedence } from "./precedence.ts";
 import { isFull } from "./standing.ts";
 
 /** No offer is made later than this in a contest, however many clients are left to ask. */
@@ -75,7 +75,7 @@ export function loseContest(state: MasterState, task: TaskRow): void {
   if (contest?.isFreed) contests.set(task.agentId, { ...contest, isFreed: false });
   if (!contest?.asked.includes(clientKey(task))) return;
   const losers = state.index.holdsOfAgent(task.agentId).filter((it) => isAtStake(state, it));
-  followLeader(state, task, losers);
+  followWinner(state, task, losers);
 }
 
 /** Asks the next client, or ends the contest if none is left. */

@@ -136,7 +136,8 @@ export function deliveryEnded(turn: Turn, offer: OfferRow): void {
       resumesMs: undefined,
     };
     const isOwed = served < claim.count ? plan.isOwed : undefined;
-    tables.plan.put({ ...plan, ...fresh, isOwed, offered, served, servedMs: nowMs + SERVED_MS });
+    const servedMs = nowMs + SERVED_MS;
+    tables.plan.put({ ...plan, ...fresh, isRepeat: true, isOwed, offered, served, servedMs });
     claims.paused.delete(key);
     // What is left of the claim has to win precedence again.
     const isOwedMore = served < claim.count && state.index.hasVictims(key);

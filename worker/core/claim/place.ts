@@ -144,11 +144,12 @@ function idleGpusFirst(fitter: Fitter, agent: AgentRow, openings: readonly Openi
  * tasks also keep renewing the hold, so `turnover.ts` would never move it away from long tasks.
  */
 function gainsFirst(
-  { state, nowMs }: Turn,
+  turn: Turn,
   fitter: Fitter,
   agent: AgentRow,
   plain: readonly Opening[],
 ): Opening[] {
+  const { state, nowMs } = turn;
   const tasks = state.index.tasksOfAgent(agent.id).filter(holdsResources);
   const isOwn = isSameSizeAs(fitter.claim);
   // The next hold is placed while the last delivery has yet to become a task.
@@ -161,7 +162,7 @@ function gainsFirst(
   const long = tasks.filter(
     (it) => (it.launchedMs ?? 0) < oldMs && endMsOf(state, it) >= UNKNOWN && !isOwn(it),
   );
-  const ranked = leaderFirst(state, fitter, agent, { plain, staying: [...delivered, ...long] });
+  const ranked = leaderFirst(turn, fitter, agent, { plain, staying: [...delivered, ...long] });
   if (own.length + long.length === 0) return ranked;
   const gains = fitter.instancesBeside(agent, own);
   const soon = long.length > 0 ? fitter.instancesBeside(agent, [...own, ...long]) : gains;
@@ -174,7 +175,7 @@ function gainsFirst(
  * their room back. The more of that colleague's tasks an agent has, the sooner enough of them end.
  */
 function leaderFirst(
-  { tables, index }: MasterState,
+  { state: { tables, index }, nowMs }: Turn,
   fitter: Fitter,
   agent: AgentRow,
   { plain, staying }: { plain: readonly Opening[]; staying: readonly Pick<TaskRow, "resources">[] },
@@ -192,7 +193,10 @@ function leaderFirst(
       ? { ...it, score: UNKNOWN_SCORE + ((it.score - UNKNOWN_SCORE) * PERCENT) / ofLeader }
       : it,
   );
-  return rescoredBeyond(openings, count, (it) => (it.score + penalized(it)) / 2);
+  // A time limit makes other room no better.
+  return rescoredBeyond(openings, count, ({ readyMs, score }) =>
+    readyMs <= nowMs ? score : Math.max(score, UNKNOWN_SCORE) + LONG_WAIT_PENALTY / 2,
+  );
 }
 
 /** Gives another score to the room for all but the first `kept` instances. */

@@ -264,23 +264,34 @@ export function endIdlePrecedence(state: MasterState, launcher: Client): void {
 }
 
 /**
- * The task has won a contest. If a colleague is catching up with its owner, that colleague's claim
- * passes the losers too, or all that the role wins would go to the person with the smaller tasks.
+ * The task has won a contest. Its team's claims that should go before it pass the losers too, or
+ * all that the team wins would go to the smaller tasks. Those are the claim of a colleague who is
+ * catching up with its owner, and another client's first of its size that has passed its client.
  */
-export function followLeader(state: MasterState, task: TaskRow, losers: readonly Client[]): void {
+export function followWinner(state: MasterState, task: TaskRow, losers: readonly Client[]): void {
   const { claims, tables } = state;
   const colleagues = new Colleagues(state);
-  const passed = losers.filter(({ role }) => !outranks(state, role, task.role)).map(clientKey);
-  for (const [key, precedence] of claims.precedences) {
-    if (!passed.some((it) => precedence.ahead.has(it))) continue;
-    const claim = tables.claim.get(key);
-    if (claim === undefined || clientKey(claim) !== clientKey(task)) continue;
-    if (personOf(claim) === personOf(task) || mostOf(claim) < 2 * claim.count) continue;
+  const lagsBehind = (claim: ClaimRow): boolean => {
+    if (personOf(claim) === personOf(task) || mostOf(claim) < 2 * claim.count) return false;
     // The plan's `leader` may have lapsed for a moment, when this task's predecessor ended.
     const lag = colleagues.lagOf(claim);
-    if (lag.leader !== personOf(task) || lag.with(timesOf(claim, 2 * unitOf(claim))) < 0) continue;
+    return lag.leader === personOf(task) && lag.with(timesOf(claim, 2 * unitOf(claim))) >= 0;
+  };
+  for (const [key, precedence] of claims.precedences) {
+    const claim = tables.claim.get(key);
+    if (claim === undefined || topRole(claim.role) !== topRole(task.role)) continue;
+    const passed = losers.filter(({ role }) => !outranks(state, role, claim.role)).map(clientKey);
+    if (!passed.some((it) => precedence.ahead.has(it))) continue;
+    const follows = areRelated(claim, task)
+      ? precedence.isFirstOfSize && !precedence.ahead.has(clientKey(task))
+      : lagsBehind(claim);
+    if (!follows) continue;
     const ahead = new Set([...precedence.ahead].filter((it) => !passed.includes(it)));
-    claims.precedences.set(key, { ...precedence, ahead });
+    claims.precedences.set(key, {
+      ...precedence,
+      ahead,
+      isFirm: precedence.isFirm || areRelated(claim, task),
+    });
   }
 }
 

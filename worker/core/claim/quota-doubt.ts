@@ -7,7 +7,7 @@ import { countedSizeOf } from "../facts/gpus.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
-import { blockersOf } from "./blockers.ts";
+import { blockersOf, endMsOf } from "./blockers.ts";
 import { membersOf } from "./candidates.ts";
 import { overLimit } from "./quota.ts";
 import { countedIn, isCoveredByQuota } from "./quota-victims.ts";
@@ -16,12 +16,18 @@ import { countedIn, isCoveredByQuota } from "./quota-victims.ts";
  * Whether the claim may have its room before it has quota for so many instances. It can count on
  * the quota of the tasks in its way. Its team's other waiting work may take the rest of a limit.
  */
-export function mayLackQuota(state: MasterState, claim: ClaimRow, count: number): boolean {
+export function mayLackQuota(
+  state: MasterState,
+  claim: ClaimRow,
+  { count, startMs }: { readonly count: number; readonly startMs: number },
+): boolean {
   const { allocation, index, tables } = state;
   if (!allocation.hasQuota()) return false;
   const [key, team] = [keyOf.claim(claim), topRole(claim.role)];
   const holds = index.holdsOfClaim(key);
-  const blockers = holds.flatMap((hold) => blockersOf(state, hold));
+  const blockers = holds
+    .flatMap((hold) => blockersOf(state, hold))
+    .filter((it) => endMsOf(state, it) <= startMs);
   const victims = blockers.flatMap((it) => (it.preemption ? [] : membersOf(state, [it])));
   if (!isCoveredByQuota(state, claim, { count, victims })) return true;
   const sure = countedIn(state, [

@@ -97,7 +97,7 @@ export function outlookOf(
     fitter.meetsMaintenance(agent, claim.together ? startMs : Math.min(startMs, times[at] ?? 0)),
   );
   if (isLate) return { doubt: "MAINTENANCE" };
-  if (mayLackQuota(state, claim, waiting)) return { doubt: "QUOTA" };
+  if (mayLackQuota(state, claim, { count: waiting, startMs })) return { doubt: "QUOTA" };
   // Each separate instance needs precedence anew, unless tasks are preempted for all at once.
   const isLastInstance = claim.together || waiting === 1 || state.index.hasVictims(key);
   const isContested =
