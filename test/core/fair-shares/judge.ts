@@ -100,10 +100,12 @@ function fill(scenario: Scenario, agents: readonly Size[], step: number, random:
   const order = random.below(3);
   let free = agents;
   const wanting = new Set(teams.keys());
-  // Nothing is preempted here, so tasks without an end stay when other teams arrive later.
-  const stays = ({ seconds, startSeconds = 0 }: Team): boolean =>
+  // Nothing is preempted here, so tasks without an end stay when other teams arrive later. They
+  // also stay if a framework has launched several on one offer.
+  const stays = ({ kind, demand, seconds, startSeconds = 0 }: Team): boolean =>
     seconds === Infinity &&
-    teams.every((it) => it.seconds === Infinity || it.startSeconds > startSeconds);
+    ((kind === "offers" && demand > 1 && step === 1) ||
+      teams.every((it) => it.seconds === Infinity || it.startSeconds > startSeconds));
   while (wanting.size > 0) {
     const first = [...wanting].filter((at) => stays(teams[at]));
     let chosen = random.shuffle(first.length > 0 ? first : [...wanting]);
