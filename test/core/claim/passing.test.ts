@@ -116,6 +116,20 @@ test.each([
   },
 );
 
+test("a long gang leaves the quota of two plans that start together", () => {
+  const { market, first } = besideOwnTask({ seconds: 3 * DAY, limit: 12 });
+  market.subscribe("bio");
+  market.claim("bio", { ...GANG, count: 3, avoided_agents: [...first.agents, market.idOf("a4")] });
+  const halves = first.agents.map((id) => ({ ...first, id, count: 1, agents: [id] }));
+  // Each client has one claim in the queue, so the second plan belongs to a subrole.
+  market.say("framework sub --roles=lab/sub --failover=100000");
+  market.request("sub", { claims: [{ ...halves[1], role: "lab/sub" }] });
+  const next = { ...GANG, id: "next", role: "lab", resources: { cpus: 2 } };
+  market.request("lab", { claims: [halves[0], { ...next, backfill_seconds: 2 * DAY }] });
+  market.say("tick 1s");
+  expect(market.delivered("lab")).toEqual([]);
+});
+
 test.each([
   [DAY / 2, 2],
   [2 * DAY, 0],

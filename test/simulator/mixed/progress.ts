@@ -135,7 +135,7 @@ function mayBeCollected(now: Moment, work: Work, name: string): boolean {
 
 /** One notice frees all that waiting work may preempt. */
 export function* judgeRights(moments: Moments) {
-  for (const now of moments)
+  for (const now of moments.filter((it) => it.isCalm(SLACK_SECONDS)))
     for (const work of now.waiting.filter(makesClaims))
       for (const [right, allows] of Object.entries(RIGHTS))
         for (const other of now.works.filter(

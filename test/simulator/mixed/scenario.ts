@@ -126,5 +126,7 @@ export function makesClaims({ kind, spare }: Work): boolean {
 }
 
 export function teamOf({ role }: { readonly role: string }): string {
-  return role.split("/")[0];
+  // The judges call this so often that splitting the role took a tenth of a seed's time.
+  const end = role.indexOf("/");
+  return end < 0 ? role : role.slice(0, end);
 }

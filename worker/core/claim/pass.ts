@@ -193,7 +193,7 @@ class Passer {
 
   /**
    * Whether quota covers the places together with the plans that may be due before they end, and
-   * with each of these plans beside the tasks that may still run at its start.
+   * at each known start with the plans until then and the tasks that may still run.
    */
   #leavesQuota(places: readonly Place[], plans: readonly Due[]): boolean {
     const { state } = this.#turn;
@@ -212,10 +212,12 @@ class Passer {
     };
     const blocking = plans.filter((it) => this.#blocks(it));
     const timed = blocking.filter(({ atMs }) => atMs > 0);
-    return (
-      fitsBeside(blocking) &&
-      timed.every((it) => fitsBeside([it], this.#gaps.quota.useAt(it.atMs).staying))
-    );
+    const fitsAt = ({ atMs }: Due): boolean =>
+      fitsBeside(
+        timed.filter((it) => it.atMs <= atMs),
+        this.#gaps.quota.stayingAt(atMs),
+      );
+    return fitsBeside(blocking) && timed.every(fitsAt);
   }
 
   #canWait({ atMs }: Due): boolean {

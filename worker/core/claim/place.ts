@@ -193,10 +193,13 @@ function leaderFirst(
       ? { ...it, score: UNKNOWN_SCORE + ((it.score - UNKNOWN_SCORE) * PERCENT) / ofLeader }
       : it,
   );
-  // A time limit makes other room no better.
-  return rescoredBeyond(openings, count, ({ readyMs, score }) =>
-    readyMs <= nowMs ? score : Math.max(score, UNKNOWN_SCORE) + LONG_WAIT_PENALTY / 2,
-  );
+  // A time limit does not make other room better than the leader's, but the sooner one is better.
+  return rescoredBeyond(openings, count, ({ readyMs, score }) => {
+    if (readyMs <= nowMs) return score;
+    if (readyMs === UNKNOWN) return score + LONG_WAIT_PENALTY / 2;
+    const minutes = Math.min((readyMs - nowMs) / 60_000, LONG_WAIT_PENALTY / 4);
+    return UNKNOWN_SCORE + LONG_WAIT_PENALTY / 4 + minutes;
+  });
 }
 
 /** Gives another score to the room for all but the first `kept` instances. */

@@ -30,10 +30,8 @@ export function mayLackQuota(
     .filter((it) => endMsOf(state, it) <= startMs);
   const victims = blockers.flatMap((it) => (it.preemption ? [] : membersOf(state, [it])));
   if (!isCoveredByQuota(state, claim, { count, victims })) return true;
-  const sure = countedIn(state, [
-    ...holds,
-    ...[...new Set([...blockers, ...index.victims(key)])].filter((it) => topRole(it.role) === team),
-  ]);
+  const ending = [...new Set([...blockers, ...index.victims(key)])];
+  const sure = countedIn(state, [...holds, ...ending.filter((it) => topRole(it.role) === team)]);
   const others = tables.claim
     .rows()
     .filter((it) => it !== claim && topRole(it.role) === team)

@@ -1,6 +1,6 @@
 /** What time limits tell about future quota, so that passing work takes none from earlier plans. */
 
-import { addQuantities, quantityOf } from "../../resources/quantities.ts";
+import { addQuantities, isEmptyQuantities, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { least } from "../../std/least.ts";
@@ -28,7 +28,9 @@ export class QuotaForecast {
   readonly #state: MasterState;
   #plans: readonly Due[] | undefined;
   readonly #readyMs = new Map<string, number>();
-  readonly #use = new Map<number, { readonly ending: Promised; readonly staying: Promised }>();
+  readonly #staying = new Map<number, Promised>();
+  /** By team with a guarantee: when its next task must end. */
+  #firstEnds: ReadonlyMap<string, number> | undefined;
 
   constructor(state: MasterState) {
     this.#state = state;
@@ -55,30 +57,40 @@ export class QuotaForecast {
     return atMs < UNKNOWN ? atMs : 0;
   }
 
-  /** By team, the use of the tasks that must end by then, and of those that may end later. */
-  useAt(atMs: number): { readonly ending: Promised; readonly staying: Promised } {
-    const state = this.#state;
-    const known = this.#use.get(atMs);
+  /** By team, the use of the tasks that may still run then. Endless ones count in any case. */
+  stayingAt(atMs: number): Promised {
+    const known = this.#staying.get(atMs);
     if (known) return known;
-    const use = { ending: new Map(), staying: new Map() };
-    const canEnd = (it: TaskRow): boolean => holdsResources(it) && !isEndless(state.tables, it);
-    for (const task of state.tables.task.rows().filter(canEnd)) {
-      const sums = endMsOf(state, task) <= atMs ? use.ending : use.staying;
-      promise(sums, task.role, countedIn(state, [task]));
-    }
-    state.claims.work -= state.tables.task.size;
-    this.#use.set(atMs, use);
-    return use;
+    const staying: Promised = new Map();
+    for (const { task, endMs } of this.#tasksThatEnd())
+      if (endMs > atMs) promise(staying, task.role, countedIn(this.#state, [task]));
+    this.#staying.set(atMs, staying);
+    return staying;
   }
 
-  /** Whether another team's guarantee may keep room that its tasks free by then from the role. */
-  mayWithhold(role: string, atMs: number): boolean {
+  /** Whether another team's guarantee may keep room that its tasks free by then from this team. */
+  mayWithhold(team: string, atMs: number): boolean {
+    this.#firstEnds ??= this.#firstEndsOfGuaranteed();
+    return [...this.#firstEnds].some(([other, endMs]) => other !== team && endMs <= atMs);
+  }
+
+  #firstEndsOfGuaranteed(): ReadonlyMap<string, number> {
     const guaranteed = this.#state.tables.role
       .rows()
-      .filter(
-        ({ name, quota }) => name !== topRole(role) && Object.keys(quota?.guarantees ?? {})[0],
-      );
-    return guaranteed.some(({ name }) => this.useAt(atMs).ending.has(name));
+      .filter(({ quota }) => quota && !isEmptyQuantities(quota.guarantees));
+    const ends = new Map(guaranteed.map(({ name }) => [name, UNKNOWN]));
+    for (const { task, endMs } of ends.size > 0 ? this.#tasksThatEnd() : [])
+      if (endMs < (ends.get(topRole(task.role)) ?? 0)) ends.set(topRole(task.role), endMs);
+    return ends;
+  }
+
+  #tasksThatEnd(): readonly { readonly task: TaskRow; readonly endMs: number }[] {
+    const state = this.#state;
+    state.claims.work -= state.tables.task.size;
+    return state.tables.task
+      .rows()
+      .filter((task) => holdsResources(task) && !isEndless(state.tables, task))
+      .map((task) => ({ task, endMs: endMsOf(state, task) }));
   }
 
   /** An array needs quota as soon as its first instance has room. */

@@ -16,7 +16,7 @@ import type { TaskRow } from "../state/rows.ts";
 import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
-import { blockersOf, UNKNOWN } from "./blockers.ts";
+import { blockersOf, lastEndOf, UNKNOWN } from "./blockers.ts";
 import { Fitter } from "./openings.ts";
 import { isFinal, queueOf } from "./queue.ts";
 import { mayLackQuota } from "./quota-doubt.ts";
@@ -92,7 +92,8 @@ export function outlookOf(
     : holds.map(({ readyMs = UNKNOWN }) => readyMs);
   const readyMs = takesFirst ? Math.min(...times) : (readyMsOf(holds) ?? UNKNOWN);
   if (readyMs >= UNKNOWN) return { doubt: "NO_TIME_LIMIT" };
-  const startMs = Math.max(nowMs, readyMs);
+  const forQuota = state.index.victims(key).filter(({ preemption }) => preemption?.isForQuota);
+  const startMs = Math.max(nowMs, readyMs, lastEndOf(forQuota));
   const isLate = agents.some((agent, at) =>
     fitter.meetsMaintenance(agent, claim.together ? startMs : Math.min(startMs, times[at] ?? 0)),
   );

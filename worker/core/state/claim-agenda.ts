@@ -47,9 +47,9 @@ interface Evictor extends Client {
 export interface Precedence {
   /** The keys of the clients that have been ahead of it ever since. */
   readonly ahead: ReadonlySet<string>;
-  /** It began only because its client ran nothing as large, and ends once that changes. */
+  /** Its client runs nothing as large, and it ends once that changes. */
   readonly isFirstOfSize: boolean;
-  /** It has won freed resources, preempts or is overdue, so no other client's launch ends it. */
+  /** It or its team has won a contest, or it preempts or is overdue. Others' launches keep it. */
   readonly isFirm: boolean;
   /** The claim stays in this tier of reclaiming, although its last victim's end ends that right. */
   readonly reclaimsAt?: number | undefined;
