@@ -233,6 +233,14 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 106044, bug: "a gang showed the expected start of the first gang of its size" },
     { seed: 110407, bug: "a start was shown although a guarantee kept the free room" },
     { seed: 110542, bug: "a person who caught up kept waiting for another team's time limit" },
+    {
+      seed: 112048,
+      bug: "the master failed on the precedence of a client that had suppressed offers",
+    },
+    {
+      seed: 112036,
+      bug: "a start was shown although a rival was about to fall within its guarantee",
+    },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },

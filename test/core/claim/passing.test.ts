@@ -230,3 +230,14 @@ test.each([
   market.request("lab", { claims: [first, next] });
   expect(market.standing("lab").doubt).toBe(doubt);
 });
+
+test.each([
+  [undefined, undefined],
+  [60, "CONTESTED"],
+])("with reclaiming after %s s, a start before another team has the doubt %s", (seconds, doubt) => {
+  const market = holding();
+  const set_policy = { policy: "drf", reclaim_after_seconds: seconds };
+  market.say(`own ${JSON.stringify({ type: "SET_POLICY", set_policy })}`);
+  market.claim("batch");
+  expect(market.standing("lab").doubt).toBe(doubt);
+});

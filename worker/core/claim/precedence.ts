@@ -168,13 +168,16 @@ export function reviewPrecedence(turn: Turn, claim: ClaimRow): void {
  * What the team's other clients will start through an earlier precedence. If that did not count, a
  * team that has nothing for a moment would start a large task for each of its clients.
  */
-function teamShifts({ claims, tables }: MasterState, claim: ClaimRow): readonly Shift[] {
+function teamShifts(state: MasterState, claim: ClaimRow): readonly Shift[] {
+  const { claims, tables } = state;
   const own = keyOf.claim(claim);
   const shifts: Shift[] = [];
   for (const key of claims.precedences.keys()) {
     if (key === own) break;
     const earlier = tables.claim.get(key);
-    if (earlier && areRelated(earlier, claim) && claims.starts.has(key))
+    if (earlier === undefined || !areRelated(earlier, claim) || !claims.starts.has(key)) continue;
+    // A client that has just suppressed offers still has its holds, but no place in the order.
+    if (orderFor(state, claim).wantsOffers(earlier))
       shifts.push({ client: earlier, thousandths: timesOf(earlier, unitOf(earlier)) });
   }
   return shifts;

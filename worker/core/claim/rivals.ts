@@ -5,7 +5,8 @@
  * Only the few claims that hold resources read the policy's order; the others look at those.
  */
 
-import { isEmptyQuantities } from "../../resources/quantities.ts";
+import { isEmptyQuantities, quantityOf } from "../../resources/quantities.ts";
+import { topRole } from "../../resources/roles.ts";
 import { prng } from "../../std/prng.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import { couldUse } from "../allocator/rules.ts";
@@ -103,6 +104,33 @@ export class Rivals {
       !isOfOther(it) && (tables.claim.get(it) ?? claim).position < claim.position;
     const later = isWithinGuarantee(this.#state, claim) ? [] : queue.slice(queue.indexOf(key) + 1);
     return queue.some(isOfOther) && later.some((it) => mayReturn(it) || isEarlierOwn(it));
+  }
+
+  /**
+   * Whether a waiting claim may reach an earlier tier than this one by `startMs`, because its
+   * team's tasks end. It would then be within its guarantee, or could reclaim its fair share.
+   */
+  mayBeOutranked(claim: ClaimRow, startMs: number): boolean {
+    const state = this.#state;
+    const { allocation, claims, index, tables } = state;
+    if (isWithinGuarantee(state, claim) || index.hasVictims(keyOf.claim(claim))) return false;
+    const { reclaimAfterMs = Infinity } = tables.cluster.get("cluster")?.sharing ?? {};
+    const mayBeGuaranteed = (other: ClaimRow): boolean => {
+      const team = topRole(other.role);
+      const { guarantees = {} } = tables.role.get(team)?.quota ?? {};
+      const kinds = Object.keys(other.resources).filter((it) => quantityOf(guarantees, it) > 0);
+      const fits = (kind: string): boolean =>
+        allocation.roleUse().lastingOrKeptIn(team, kind) + quantityOf(other.resources, kind) <=
+        quantityOf(guarantees, kind);
+      return team !== topRole(claim.role) && kinds.length > 0 && kinds.every(fits);
+    };
+    const mayReclaim = ({ role }: ClaimRow): boolean =>
+      role !== claim.role &&
+      !outranks(state, claim.role, role) &&
+      (tables.belowDue.has(role) || this.#nowMs + reclaimAfterMs <= startMs);
+    return [...claims.ranks.keys()]
+      .flatMap((key) => tables.claim.get(key) ?? [])
+      .some((it) => mayBeGuaranteed(it) || (reclaimAfterMs < Infinity && mayReclaim(it)));
   }
 
   /**

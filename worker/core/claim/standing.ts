@@ -104,6 +104,7 @@ export function outlookOf(
   const isContested =
     claim.mayYield ||
     rivals.mayBeDisplaced(claim) ||
+    rivals.mayBeOutranked(claim, startMs) ||
     holds.some((hold) => leavesRoomOpen(state, hold)) ||
     (readyMs <= nowMs && holds.some((hold) => isBesideSpareWork(state, hold))) ||
     rivals.mayBePassed(claim, { isLastInstance }) ||
