@@ -241,6 +241,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 112036,
       bug: "a start was shown although a rival was about to fall within its guarantee",
     },
+    { seed: 114632, bug: "a start was shown for a set whose claim was cut to one member" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },

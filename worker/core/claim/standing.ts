@@ -8,7 +8,7 @@
 
 import { contains } from "../../resources/algebra.ts";
 import { containsQuantities, quantitiesOf } from "../../resources/quantities.ts";
-import { mostOf } from "../facts/claim.ts";
+import { askedOf, mostOf } from "../facts/claim.ts";
 import { isGpu } from "../facts/gpus.ts";
 import { holdsResources } from "../facts/task.ts";
 import type { ClaimObstacle, ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
@@ -83,6 +83,8 @@ export function outlookOf(
   const waiting = waitingOf(claim, plan);
   if (holds.length === 0 || waiting === 0) return {};
   if (plan?.catchUp && plan.catchUp.cause !== "MORE") return { doubt: "PARTIAL" };
+  // It was cut to its guarantee or fair share, and the members of a set start only together.
+  if (claim.count < askedOf(claim).count) return { doubt: "PARTIAL" };
   const fitter = new Fitter(state, claim);
   const agents = holds.flatMap(({ agentId }) => state.tables.agent.get(agentId) ?? []);
   // It holds for further work too, and takes the first room itself.
