@@ -241,6 +241,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 112036,
       bug: "a start was shown although a rival was about to fall within its guarantee",
     },
+    { seed: 113632, bug: "each small task's end let its successor pass its colleagues to reclaim" },
     { seed: 114632, bug: "a start was shown for a set whose claim was cut to one member" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [

@@ -47,6 +47,8 @@ interface Entry {
   readonly reclaimsAt: number;
   /** It is reclaiming tasks, perhaps a sibling's. A team that reclaims must find other victims. */
   readonly isOwedShare: boolean;
+  /** Tasks are being stopped for it, or have been. */
+  readonly hasPreempted: boolean;
   readonly isGpuFirst: number;
   /** Of its client in the policy's order. */
   readonly position: number;
@@ -136,6 +138,7 @@ export function queueOf(state: MasterState, preemptor?: string): readonly ClaimR
       priorities: prioritiesOf(state, claim.role),
       reclaimsAt: yields ? Infinity : (reclaim?.common ?? reclaimed.get(claim) ?? Infinity),
       isOwedShare: reclaim !== undefined && isOwed(state, keyOf.claim(claim)),
+      hasPreempted: owed.includes(claim) || reclaimed.get(claim) !== undefined,
       isGpuFirst: Number(isFirst),
       position: isAtBack ? LAST : position,
       passesOwn: (claims.entitled.size > 0 && claims.entitled.get(keyOf.claim(claim))) || 0,
@@ -165,10 +168,16 @@ function withPrecedence({ claims, tables }: MasterState, queue: Entry[]): readon
   return queue.map(({ claim }) => claim);
 }
 
-/** Against other teams, a claim for GPUs has no better tier than the siblings before it. */
+/**
+ * Against other teams, a claim for GPUs has no better tier than the siblings before it. Within a
+ * role, a mere right to reclaim gives none: each small task that ends gives that to its successor.
+ */
 function isInEarlierTier(queue: readonly Entry[], other: Entry, own: Entry): boolean {
   const depth = partingDepth(other.path, own.path);
-  const isEarlier = (it: Entry): boolean => compare(TIERS, it, own, depth) < 0;
+  const isEarlier = (it: Entry): boolean => {
+    const isColleague = it.claim.role === own.claim.role && !it.hasPreempted;
+    return compare(TIERS, isColleague ? { ...it, reclaimsAt: Infinity } : it, own, depth) < 0;
+  };
   if (!isEarlier(other)) return false;
   const before = other.isGpuFirst ? queue.slice(0, queue.indexOf(other)) : [];
   return before.every((it) => partingDepth(it.path, other.path) <= depth || isEarlier(it));
