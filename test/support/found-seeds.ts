@@ -273,4 +273,12 @@ export interface OpenSeed extends FoundSeed {
 }
 
 /** Seeds whose bugs are not fixed yet. Their tests fail once they pass, or fail differently. */
-export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {};
+export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {
+  "test/core/fair-shares/fair-shares.slow.test.ts": [
+    {
+      seed: 21326,
+      bug: "two subroles whose tasks exceed their shares take turns, and leave a third almost nothing",
+      failures: ["org/c is below its share"],
+    },
+  ],
+};

@@ -97,7 +97,11 @@ test.each([
   9197, 10072, 10367, 10852, 20252, 758869792,
 ])("the story of seed %i keeps them too", (seed) => expectToPass(generateStory(seed)));
 
-test.each(openSeeds())("the story of open seed $seed still fails", async (open) => {
+test.each(openSeeds())("the cluster or story of open seed $seed still fails", async (open) => {
+  const { verdicts } = await outcomeOf(generate(open.seed));
   const story = generateStory(open.seed);
-  expectStillOpen(open, judgeStory(story, await playStory(story)).failures);
+  expectStillOpen(open, [
+    ...verdicts.flatMap(({ isFair, team }) => (isFair ? [] : `${team.role} is below its share`)),
+    ...judgeStory(story, await playStory(story)).failures,
+  ]);
 });
