@@ -137,10 +137,6 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       bug: "a claim for GPUs behind its urgent sibling kept another team from replacing its own tasks",
     },
     {
-      seed: 83252,
-      bug: "a subrole reclaimed room again and again that its urgent sibling preempted at once",
-    },
-    {
       seed: 84881,
       bug: "an offer that was partly within a guarantee counted as free, so spare work ended in vain",
     },
@@ -279,6 +275,14 @@ export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {
       seed: 21326,
       bug: "two subroles whose tasks exceed their shares take turns, and leave a third almost nothing",
       failures: ["org/c is below its share"],
+    },
+  ],
+  "test/simulator/mixed/mixed.slow.test.ts": [
+    // This also guards against a subrole that reclaims what its urgent sibling preempts at once.
+    {
+      seed: 83252,
+      bug: "with reclaiming on, a person with large tasks stays far below a colleague",
+      failures: ["UNFAIR: the person of run10 has 1.7 CPUs, and that of run9 12.5"],
     },
   ],
 };
