@@ -75,6 +75,8 @@ export async function play(scenario: Scenario): Promise<number[]> {
     clock.after(random.below(toMs - startMs), () => chores.push(() => cluster.restartMaster()));
   while (clock.nowMs < toMs) {
     await clock.runUntil(toMs, () => chores.length > 0);
+    // A request is signed on another thread, so it would race with the actions that are due.
+    await cluster.settle();
     while (chores.length > 0) await chores.shift()();
   }
   return used;

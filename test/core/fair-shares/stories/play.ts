@@ -74,6 +74,8 @@ export async function playStory(story: Story, { withoutOptions = false } = {}): 
     });
   while (now() < toSeconds) {
     await clock.runUntil(START_MS + toSeconds * 1_000, () => chores.length > 0);
+    // A request is signed on another thread, so it would race with the actions that are due.
+    await cluster.settle();
     while (chores.length > 0) await chores.shift()();
   }
   return [...attempts.values()];
