@@ -34,6 +34,10 @@ test.each([
   [20618, "a service keeps its claim when one of its instances exits"],
   [20890, "a job that launches again and again does not win every tie"],
   [20927, "a large task passes a stuck claim that its sibling's small tasks pass"],
+  [21326, "two subroles whose tasks exceed their shares leave a third its part"],
+  [21467, "a job whose task exceeds its share waits between its tasks"],
+  [21472, "a service waits too, although it claims only after its instance has exited"],
+  [21478, "a gang catches up on the agents of its own role's job"],
 ])("seed %i: %s", (seed) => expectFair(generate(seed)));
 
 const SPARE_PAIRS = [

@@ -19,7 +19,23 @@ function example(sizes, until, actions): Scenario & { until: number } {
 
 const spare = { spare: true };
 
+/** Team a has the larger dominant share because of a GPU, and team b is preemptible. */
+function besideGpuTeam(...work) {
+  return example([6, { cpus: 6, gpus: 1 }], 1_499, [
+    ...[{ at: 0, type: "policy", policy: "drf", reclaimAfter: 30 }, notice("b")],
+    submit(5, "run0", "a", [1, 1], { gpus: 1 }),
+    submit(10, "run1", "a", [ENDLESS, 1], { seconds: 100 }),
+    ...work,
+  ]);
+}
+
 export const EXAMPLES = {
+  "a service gets no CPU that a team with GPUs would reclaim": besideGpuTeam(
+    submit(20, "service2", "b", [10, 1]),
+  ),
+  "a queue gets no CPU that a team with GPUs would reclaim": besideGpuTeam(
+    submit(20, "run2", "b", [ENDLESS, 1], { seconds: 400 }),
+  ),
   "a gang evicts nothing while its team's limit covers only some members": example([4, 2], 150, [
     quota("a", { limit: 5 }),
     submit(5, "run0", "a", [1, 2], { host: "m0" }),

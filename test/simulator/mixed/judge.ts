@@ -2,6 +2,7 @@
 import { sum, unique } from "../../core/fair-shares/stories/story.ts";
 import { amountOf, Moment, type Placed, slotsFor, unitOf } from "./moment.ts";
 import {
+  judgeLoops,
   judgeRights,
   judgeServices,
   judgeShares,
@@ -38,6 +39,7 @@ const JUDGES: Record<string, (moments: Moments) => Iterable<string>> = {
   DISPLACED: judgeServices,
   UNSERVED: judgeRights,
   STOPPED: judgeVictims,
+  REPEATED: judgeLoops,
   UNFAIR: judgeShares,
   EXCEEDED: judgeLimits,
   ATTEMPTS: judgeAttempts,

@@ -19,6 +19,7 @@ import {
 export const STEP_SECONDS = 15;
 /** For claims, contests, backoffs and filters. */
 const SLACK_SECONDS = 75;
+const LOOP_ROUNDS = 4;
 
 /** A moment for each step of a history, and one for its end. */
 export type Moments = readonly Moment[];
@@ -324,6 +325,25 @@ export function* judgeVictims(moments: Moments) {
     else if (!victim.spare && !last.notice(victim)) yield `${text}, but is not preemptible`;
     else if (!tasks.some(gains) && !near.some(mayEndClaim) && !mayReserve(last, victim))
       yield `${text}, and no other work started`;
+  }
+}
+
+/** Once nothing is submitted and nothing fails, the same work is not preempted again and again. */
+export function* judgeLoops(moments: Moments) {
+  const window = moments.filter(({ at }) => TIMES.settled <= at && at < TIMES.release);
+  const [first] = window;
+  if (!first || !window.every((it) => it.isCalm())) return;
+  for (const work of first.works.filter((it) => !it.spare)) {
+    const own = window.at(-1).started(work);
+    const kills = own
+      .filter((it) => it.state === "killed" && first.at < it.end && it.end < TIMES.release)
+      .map((it) => it.end)
+      .sort((a, b) => a - b);
+    const rounds = kills.filter((at, index) =>
+      own.some(({ start }) => kills[index - 1] <= start && start < at),
+    );
+    if (rounds.length >= LOOP_ROUNDS)
+      yield `${work.name} was started and preempted in turn ${rounds.length} times`;
   }
 }
 

@@ -10,20 +10,21 @@
 
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
+import { prng } from "../../std/prng.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import { hasBegun, mostOf, unitOf } from "../facts/claim.ts";
 import { outranks } from "../facts/role.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { CatchUp, ClaimObstacle, ClaimRow, PlanRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { keyOf } from "../state/tables.ts";
+import { clientKey, keyOf } from "../state/tables.ts";
 import { Entitlement, preemptibleClaimants } from "./candidates.ts";
 import { Colleagues } from "./colleagues.ts";
 import { isGpuFirst } from "./gpus.ts";
 import { mayPreemptForOne } from "./partial.ts";
 import { instancesOf } from "./place.ts";
 import { release, updatePlan } from "./plans.ts";
-import { ORDER_WORK, timesOf } from "./precedence.ts";
+import { areRelated, ORDER_WORK, timesOf } from "./precedence.ts";
 import { isFinal, reclaimingOf } from "./queue.ts";
 import { promisedBefore, quotaObstacle } from "./quota.ts";
 
@@ -66,7 +67,11 @@ export function reviewCatchUps(state: MasterState): void {
     if (!isBehind && cause !== undefined && cause !== "MORE" && claims.precedences.has(key))
       continue;
     const catchUp = isBehind
-      ? { cause, instances: instancesFor(state, claim, cause, lags), leader }
+      ? {
+          cause,
+          instances: instancesFor(state, claim, cause, lags),
+          leader: leader ?? leadingClient(state, claim),
+        }
       : undefined;
     if (JSON.stringify(catchUp) === JSON.stringify(plan.catchUp)) continue;
     updatePlan(state, claim, {
@@ -79,6 +84,17 @@ export function reviewCatchUps(state: MasterState): void {
     claims.mayFindPlan(key);
     if (catchUp === undefined && cause !== "MORE") claims.toSurvey.add(key);
   }
+}
+
+/** For a gang: the key of its team's last client in the order, if that leads by a whole gang. */
+function leadingClient(state: MasterState, claim: ClaimRow): string | undefined {
+  const order = allocationOf(state).useOrder();
+  if (!claim.together || !order.wantsOffers(claim)) return undefined;
+  const shifts = [{ client: claim, thousandths: timesOf(claim, unitOf(claim)) }];
+  const last = order.read({ random: prng(0), tied: [claim], ties: "LOST", shifts }, (clients) =>
+    [...clients].findLast(({ role }) => topRole(role) === topRole(claim.role)),
+  );
+  return last && areRelated(last, claim) ? clientKey(last) : undefined;
 }
 
 /** Whether the claim has collected too little to stay with its plan. */

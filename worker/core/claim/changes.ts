@@ -27,6 +27,7 @@ import {
 } from "./plans.ts";
 import { endIdlePrecedence } from "./precedence.ts";
 import { notePreemption } from "./preempt.ts";
+import { noteRecentUse } from "./recent-use.ts";
 
 const AVERAGED_TASKS = 8;
 
@@ -172,6 +173,8 @@ function taskChanged(turn: Turn, before?: TaskRow, after?: TaskRow): void {
     if (state.claims.toMoveTo.has(row.agentId))
       state.claims.finishedOn.set(row.agentId, after.launchedMs ?? 0);
   }
+  if (before && (after?.state === "TASK_FINISHED" || after?.state === "TASK_FAILED"))
+    noteRecentUse(turn, before);
   if (now === 0) openContest(turn, row.agentId, { isFreed: true });
   if (old === 0) {
     loseContest(state, row);

@@ -7,7 +7,8 @@ import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import { addQuantities, quantitiesOf, scaleQuantities } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { groupBy, groupsOf } from "../../std/groups.ts";
-import { hasBegun, unitOf } from "../facts/claim.ts";
+import { hasBegun, personOf, unitOf } from "../facts/claim.ts";
+import { wantsGpus } from "../facts/gpus.ts";
 import { dominantShare } from "../facts/role.ts";
 import { type Holder, holdsResources } from "../facts/task.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
@@ -82,9 +83,14 @@ export class Colleagues {
     // What the claim holds was the colleague's. Without it, collecting alone would end the lag.
     const held = index.holdsOfClaim(keyOf.claim(claim)).filter(hasBegun);
     const own = useOf(tasks.filter(isOwn));
+    // A colleague who leads only in GPUs has no room to give to a claim for CPUs.
+    const needed = (use: Quantities): Quantities =>
+      wantsGpus(claim)
+        ? use
+        : Object.fromEntries(Object.entries(use).filter(([kind]) => kind in claim.resources));
     const { person, share } = Array.from(others, ([person, theirs]) => ({
       person,
-      share: shareOf(useOf([...theirs, ...held])),
+      share: shareOf(needed(useOf([...theirs, ...held]))),
     })).reduce((a, b) => (b.share > a.share ? b : a));
     return { leader: person, with: (extra) => share - shareOf(addQuantities(own, extra)) };
   }
@@ -94,8 +100,4 @@ export class Colleagues {
 export function noteColleague({ claims }: MasterState, task: TaskRow): void {
   const { withoutColleagues } = claims;
   if (withoutColleagues.get(task.role) !== personOf(task)) withoutColleagues.delete(task.role);
-}
-
-export function personOf({ author, user }: ClaimRow | TaskRow): string {
-  return `${author}\n${user}`;
 }

@@ -4,7 +4,7 @@ import type { AgentId } from "../../protocol/ids.ts";
 import { common, equals, NO_RESOURCES } from "../../resources/algebra.ts";
 import { defined } from "../../std/assert.ts";
 import { allocationOf } from "../allocator/allocation.ts";
-import { mostOf } from "../facts/claim.ts";
+import { mostOf, personOf } from "../facts/claim.ts";
 import { isGpu, wantsGpus } from "../facts/gpus.ts";
 import { holdsResources } from "../facts/task.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
@@ -16,13 +16,12 @@ import { type MasterState, newSeq } from "../state/state.ts";
 import { claimKey, clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { endMsOf, isDistant, lastEndOf, UNKNOWN } from "./blockers.ts";
-import { personOf } from "./colleagues.ts";
 import { isLocal, select, shortlist, ZONE_WAIT_MS } from "./locality.ts";
 import { bestOf, countOf, Fitter, LAST_RESORT, UNKNOWN_SCORE, without } from "./openings.ts";
 import { STALL_MS, updatePlan } from "./plans.ts";
 import { isPorts } from "./ports.ts";
-import { isSameSizeAs } from "./precedence.ts";
 import { admitsCount, meteredOf, promisedBefore, quotaObstacle } from "./quota.ts";
+import { isSameSizeAs } from "./same-size.ts";
 import { waitingOf } from "./standing.ts";
 
 /**
@@ -85,7 +84,9 @@ export function scoredOpenings(turn: Turn, fitter: Fitter, agent: AgentRow, aim:
   const isCatchingUp = aim !== "NOW" && takesFewer(state, fitter.claim);
   const plain = fitter.openingsOf(agent);
   if (plain.length === 0) return [];
-  const ranked = isCatchingUp ? gainsFirst(turn, fitter, agent, plain) : plain;
+  const ranked = isCatchingUp
+    ? gainsFirst(turn, fitter, agent, plain)
+    : gangOpenings(turn, fitter, agent, plain);
   const isRebuilt = state.index.hasVictims(fitter.key) && !state.claims.starts.has(fitter.key);
   const all = isRebuilt ? ownVictimsFirst(state, fitter, agent, ranked) : ranked;
   const openings = (wantsGpus(fitter.claim) ? idleGpusFirst(fitter, agent, all) : all)
@@ -170,9 +171,19 @@ function gainsFirst(
   return rescoredBeyond(openings, gains, () => UNKNOWN_SCORE + LAST_RESORT);
 }
 
+/** A gang that catches up prefers the leader's room too, but never gives up a known start for it. */
+function gangOpenings(turn: Turn, fitter: Fitter, agent: AgentRow, plain: Opening[]): Opening[] {
+  if (!fitter.claim.together || plain.at(-1)?.readyMs !== UNKNOWN) return plain;
+  const ranked = leaderFirst(turn, fitter, agent, { plain, staying: [] });
+  return [
+    ...plain.filter(({ readyMs }) => readyMs !== UNKNOWN),
+    ...ranked.filter(({ readyMs }) => readyMs === UNKNOWN),
+  ];
+}
+
 /**
- * A person catches up at the expense of the colleague who uses the most, since others would take
- * their room back. The more of that colleague's tasks an agent has, the sooner enough of them end.
+ * A claim catches up at the expense of its team's leader, since other teams would take their room
+ * back. The more of the leader's tasks an agent has, the sooner enough of them end.
  */
 function leaderFirst(
   { state: { tables, index }, nowMs }: Turn,
@@ -184,7 +195,7 @@ function leaderFirst(
   if (leader === undefined) return [...plain];
   const tasks = index.tasksOfAgent(agent.id).filter(holdsResources);
   const others = tasks.filter(
-    (it) => clientKey(it) !== clientKey(fitter.claim) || personOf(it) !== leader,
+    (it) => (clientKey(it) === clientKey(fitter.claim) ? personOf(it) : clientKey(it)) !== leader,
   );
   const count = fitter.instancesBeside(agent, [...new Set([...others, ...staying])]);
   const ofLeader = Math.max(1, tasks.length - others.length);

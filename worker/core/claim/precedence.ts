@@ -17,11 +17,11 @@ import {
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { type Prng, prng } from "../../std/prng.ts";
-import { allocationOf } from "../allocator/allocation.ts";
 import type { OrderTerms, Shift } from "../allocator/use-order.ts";
-import { askedOf, hasBegun, mostOf, unitOf } from "../facts/claim.ts";
+import { askedOf, hasBegun, mostOf, personOf, unitOf } from "../facts/claim.ts";
 import { outranks } from "../facts/role.ts";
 import { holdsResources } from "../facts/task.ts";
+import { takenBackBy, takersOf } from "../share/take-back.ts";
 import type { Precedence } from "../state/claim-agenda.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { Client, TaskRow } from "../state/rows.ts";
@@ -29,16 +29,16 @@ import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { endMsOf, NEVER } from "./blockers.ts";
-import { Colleagues, personOf } from "./colleagues.ts";
+import { Colleagues } from "./colleagues.ts";
 import { gpuClaimants, isGpuFirst, mayWantGpus, orderFor } from "./gpus.ts";
 import { REVIEW_INTERVAL_MS, STALL_MS, updatePlan } from "./plans.ts";
 import { isWithinGuarantee } from "./queue.ts";
+import { recentShifts } from "./recent-use.ts";
+import { runsSameSize } from "./same-size.ts";
 import { contendersOf, HOLDING_MAX } from "./slots.ts";
 
 /** What reading a client in the policy's order costs, in the allocator's steps. */
 export const ORDER_WORK = 3;
-/** A task counts as one of the claim's size from this part of it. The rest may be its executor. */
-const SAME_SIZE = 0.75;
 /** What a larger gang takes from others is estimated from so many of its holds. */
 const SAMPLED_HOLDS = 16;
 /** Each precedence costs a pass over the queue, so only so many claims without a plan get it. */
@@ -102,23 +102,30 @@ function aheadOf(
     forGpus.has(clientKey(client)) ||
     mayWantGpus(state, client) ||
     outranks(state, client.role, claim.role);
+  const isTakenBack = takenBackBy(state, claim);
   const mayGoFirst = (client: Client): boolean =>
     isRival(client) &&
     (precedence?.ahead.has(clientKey(client)) ?? true) &&
-    !outranks(state, claim.role, client.role);
+    !outranks(state, claim.role, client.role) &&
+    !isTakenBack(client.role);
   // Both readings must see the same lottery.
   const seed = terms.random.below(2 ** 31);
-  const ahead = order.read({ ...terms, random: prng(seed), tied: [claim], ties }, (clients) => {
+  const recent = recentShifts(state);
+  const shifts = [...(terms.shifts ?? []), ...recent];
+  const takers = takersOf(state, claim);
+  const ahead = order.read({ shifts, random: prng(seed), tied: [claim], ties }, (clients) => {
     const found = new Set<Client>();
+    let isPast = false;
     for (const client of clients) {
-      if (isOwn(client)) break;
-      if (mayGoFirst(client)) found.add(client);
+      isPast ||= isOwn(client);
+      if (isPast && takers.size === 0) break;
+      if ((!isPast || takers.has(clientKey(client))) && mayGoFirst(client)) found.add(client);
     }
     return found;
   });
   if (!terms.shifts?.length || ahead.size === 0) return [...ahead];
   // The shifts decide only whether the claim waits. Who goes instead depends on the real shares.
-  return order.read({ random: prng(seed), tied: [claim], ties }, (clients) => {
+  return order.read({ shifts: recent, random: prng(seed), tied: [claim], ties }, (clients) => {
     const found: Client[] = [];
     for (const client of clients) {
       if (ahead.size === 0) break;
@@ -321,25 +328,6 @@ export function keepPrecedence(
   });
 }
 
-/** Whether the client already runs work that is as large as what must start at once. */
-function runsSameSize(state: MasterState, claim: ClaimRow): boolean {
-  const least = timesOf(claim, SAME_SIZE * (claim.together ? claim.count : 1));
-  if (!containsQuantities(allocationOf(state).useOrder().useOf(claim), least)) return false;
-  const tasks = state.index.tasksOfFramework(claim.frameworkId);
-  state.claims.work -= tasks.length >> 2;
-  return tasks.some(isSameSizeAs(claim));
-}
-
-/** Finds the tasks of the claim's client that are about as large as its instances, or larger. */
-export function isSameSizeAs(claim: ClaimRow): (task: TaskRow) => boolean {
-  const least = timesOf(claim, SAME_SIZE);
-  return (task) =>
-    task.role === claim.role &&
-    task.frameworkId === claim.frameworkId &&
-    holdsResources(task) &&
-    containsQuantities(quantitiesOf(task.resources), least);
-}
-
 /** Thousandths for so many instances. */
 export function timesOf({ resources }: ClaimRow, count: number): Quantities {
   return scaleQuantities(resources, count);
@@ -352,6 +340,10 @@ function lossesFor(state: MasterState, claim: ClaimRow, agentId: AgentId | undef
     ? all.slice(0, SAMPLED_HOLDS)
     : all.filter((hold) => hold.agentId === (agentId ?? all[0]?.agentId));
   const factor = claim.together ? -all.length / holds.length : -1;
+  // A gang that catches up within its team does so at the leader's expense, whichever task ends.
+  const leader = state.tables.plan.get(keyOf.claim(claim))?.catchUp?.leader;
+  const leaderFirst = (a: TaskRow, b: TaskRow): number =>
+    Number(clientKey(b) === leader) - Number(clientKey(a) === leader);
   return holds.flatMap((hold) => {
     const wanted = timesOf(claim, claim.together ? hold.instances : 1);
     const kept = state.index
@@ -359,7 +351,8 @@ function lossesFor(state: MasterState, claim: ClaimRow, agentId: AgentId | undef
       .filter((it) => it.frameworkId === claim.frameworkId && it.claimId === claim.id);
     let room = quantitiesOf([hold, ...kept].flatMap(({ resources }) => resources));
     const shifts: Shift[] = [];
-    for (const task of state.index.tasksOfAgent(hold.agentId)) {
+    const tasks = state.index.tasksOfAgent(hold.agentId);
+    for (const task of leader && claim.together ? tasks.toSorted(leaderFirst) : tasks) {
       if (containsQuantities(room, wanted)) break;
       const mayEnd = holdsResources(task) && endMsOf(state, task) !== NEVER;
       // The claim's own client gains nothing from its own tasks.

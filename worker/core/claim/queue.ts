@@ -24,6 +24,7 @@ import type { ClaimObstacle, ClaimRow, PlanRow } from "../state/claim-rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
 import { isGpuFirst } from "./gpus.ts";
+import { recentShifts } from "./recent-use.ts";
 import { HOLDING_MAX } from "./slots.ts";
 
 /** So many claims of one client are in the queue, if all but the last of them have no room. */
@@ -210,8 +211,9 @@ export function readPositions(state: MasterState): void {
     .sort((a, b) => (a.ticket ?? 0) - (b.ticket ?? 0));
   // A lottery is drawn only for a new ticket. Each new order would make the claims plan again.
   const random = prng(tied.at(-1)?.ticket ?? 0);
+  const shifts = recentShifts(state);
   const read = (from: UseOrder, prefix: string, claims: readonly ClaimRow[]) =>
-    from.read({ random, tied: claims, ties: "WON" }, (clients) =>
+    from.read({ random, shifts, tied: claims, ties: "WON" }, (clients) =>
       Array.from(clients, (client, at) => [prefix + clientKey(client), at] as const),
     );
   const forGpus = tied.filter(wantsGpus);

@@ -115,6 +115,7 @@ export class Rivals {
     const { allocation, claims, index, tables } = state;
     if (isWithinGuarantee(state, claim) || index.hasVictims(keyOf.claim(claim))) return false;
     const { reclaimAfterMs = Infinity } = tables.cluster.get("cluster")?.sharing ?? {};
+    const isReclaimOn = reclaimAfterMs < Infinity && claims.mayPreempt;
     const mayBeGuaranteed = (other: ClaimRow): boolean => {
       const team = topRole(other.role);
       const { guarantees = {} } = tables.role.get(team)?.quota ?? {};
@@ -130,7 +131,7 @@ export class Rivals {
       (tables.belowDue.has(role) || this.#nowMs + reclaimAfterMs <= startMs);
     return [...claims.ranks.keys()]
       .flatMap((key) => tables.claim.get(key) ?? [])
-      .some((it) => mayBeGuaranteed(it) || (reclaimAfterMs < Infinity && mayReclaim(it)));
+      .some((it) => mayBeGuaranteed(it) || (isReclaimOn && mayReclaim(it)));
   }
 
   /**

@@ -50,6 +50,7 @@ import { noteRepeat, promoteOverdue, reviewPrecedence } from "./precedence.ts";
 import { beginReview, preemptFor, settleNotices } from "./preempt.ts";
 import { drawTicket, queueOf, readPositions } from "./queue.ts";
 import { meteredOf, type Promised, promise, promisedBefore, quotaObstacle } from "./quota.ts";
+import { noteSuccessor, reviewRecentUse } from "./recent-use.ts";
 import { nextToScan, scan, survey } from "./search.ts";
 import { HOLDING_MAX, holdersOf, surplusOf } from "./slots.ts";
 import { timeStall } from "./stall.ts";
@@ -259,7 +260,10 @@ class Planner {
     claims.work -= QUEUE_WORK * state.tables.claim.size;
     for (const claim of queueOf(state)) {
       if (claim.ticket === undefined) drawTicket(state, claim);
-      if (!claims.ranks.has(keyOf.claim(claim))) noteRepeat(state, claim);
+      if (!claims.ranks.has(keyOf.claim(claim))) {
+        noteRepeat(state, claim);
+        noteSuccessor(state, claim);
+      }
       applyBackoff(this.#turn, claim);
       if (pauseOf(state, claim, nowMs) !== undefined) continue;
       ranks.set(keyOf.claim(claim), ranks.size);
@@ -296,6 +300,7 @@ class Planner {
       claims.work -= QUEUE_WORK * state.tables.framework.size;
       reviewPartialPlans(turn);
       reviewCatchUps(state);
+      reviewRecentUse(turn);
       promoteOverdue(turn);
       readPositions(state);
     } else reorderSoon(turn);

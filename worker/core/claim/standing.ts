@@ -83,7 +83,7 @@ export function outlookOf(
   const waiting = waitingOf(claim, plan);
   if (holds.length === 0 || waiting === 0) return {};
   if (plan?.catchUp && plan.catchUp.cause !== "MORE") return { doubt: "PARTIAL" };
-  // It was cut to its guarantee or fair share, and the members of a set start only together.
+  // A claim that was cut to its guarantee or fair share has no plan for its other instances.
   if (claim.count < askedOf(claim).count) return { doubt: "PARTIAL" };
   const fitter = new Fitter(state, claim);
   const agents = holds.flatMap(({ agentId }) => state.tables.agent.get(agentId) ?? []);

@@ -12,7 +12,7 @@ import { domainOf, isLocal } from "./locality.ts";
 import type { Fitter } from "./openings.ts";
 import { placeClaim, takesFewer } from "./place.ts";
 import { updatePlan } from "./plans.ts";
-import { isSameSizeAs } from "./precedence.ts";
+import { isSameSizeAs } from "./same-size.ts";
 
 /** Doubles with each move, since a claim that keeps giving up its room could starve. */
 const PATIENCE_MS = 120_000;

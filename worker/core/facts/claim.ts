@@ -1,11 +1,11 @@
 /** Facts about a claim, whose `count` the master may have changed (`request/size.ts`). */
 
-import { addQuantities, scaleQuantities } from "../../resources/quantities.ts";
+import { addQuantities, quantitiesOf, scaleQuantities } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import type { ClaimRow, HoldRow, Preemption } from "../state/claim-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { keyOf } from "../state/tables.ts";
+import { clientKey, keyOf } from "../state/tables.ts";
 import { countedSizeOf } from "./gpus.ts";
 
 type Counts = Pick<ClaimRow, "count" | "asked" | "similar" | "together">;
@@ -69,6 +69,31 @@ export function awaitedBeside(
     if (count > 0) sum = addQuantities(sum, scaleQuantities(countedSizeOf(state, other), count));
   }
   return sum;
+}
+
+/**
+ * What is held for the claims of the role that are catching up with this claim's person or client.
+ * If that idle room gave this claim a right to reclaim, it would pass them and take the room back.
+ */
+export function collectedBeside(state: MasterState, key: string): Quantities {
+  const { claims, index, tables } = state;
+  const [claim, plan] = [tables.claim.get(key), tables.plan.get(key)];
+  if (claim === undefined || index.hasVictims(key) || isOwed(state, key)) return {};
+  const holds = [...claims.precedences].flatMap(([otherKey, { ahead }]) => {
+    const other = tables.claim.get(otherKey);
+    if (other?.role !== claim.role || index.hasVictims(otherKey)) return [];
+    const { catchUp } = tables.plan.get(otherKey) ?? {};
+    const isCatchingUp =
+      other.frameworkId === claim.frameworkId
+        ? catchUp?.leader === personOf(claim)
+        : catchUp !== undefined && plan?.isRepeat && !ahead.has(clientKey(claim));
+    return isCatchingUp ? index.holdsOfClaim(otherKey).filter(hasBegun) : [];
+  });
+  return quantitiesOf(holds.flatMap(({ resources }) => resources));
+}
+
+export function personOf({ author, user }: ClaimRow | TaskRow): string {
+  return `${author}\n${user}`;
 }
 
 /**

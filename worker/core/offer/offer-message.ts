@@ -20,6 +20,7 @@ import { Recent } from "../../std/recent.ts";
 import { agentAttributes, agentDomain, unavailabilityOf } from "../facts/agent.ts";
 import { frameworkInfo, hasCapability, runsBatchWork } from "../facts/framework.ts";
 import { lacksIn } from "../facts/isolation.ts";
+import { mayTakeBack } from "../share/take-back.ts";
 import type { AgentRow, FrameworkRow, OfferRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 
@@ -78,7 +79,8 @@ function withTerms(
   const { delivery, untilMs } = offer;
   const deadline = untilMs !== undefined && { until_seconds: untilMs / 1_000 };
   if (deadline && !delivery) return { ...message, rimrock_terms: deadline };
-  const isBelowShare = runsBatchWork(framework) && state.allocation.isBelowShare(offer);
+  const isBelowShare =
+    runsBatchWork(framework) && (state.allocation.isBelowShare(offer) || mayTakeBack(state, offer));
   const terms = delivery
     ? {
         claim_id: delivery.claimId,

@@ -13,9 +13,11 @@ import { isPolicyName, policies } from "../allocator/policies/index.ts";
 import type { Policy } from "../allocator/policy.ts";
 import { isWithinGuarantee } from "../claim/queue.ts";
 import { outranks } from "../facts/role.ts";
+import { takersOf } from "../share/take-back.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { Client } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
+import { clientKey } from "../state/tables.ts";
 import { frameworkRef } from "./framework.ts";
 
 /** A client that goes first: by its claim's place in the queue, or because it is offered first. */
@@ -55,7 +57,8 @@ export function waitsFor(
   if (decidesBy !== "SHARE" && decidesBy !== "PRIORITY") return { cause: "POLICY", ...names };
   const facts = { ...names, share: theirs.share, own_share: ours.share };
   if (theirs.share < ours.share) return { cause: "SMALLER_SHARE", ...facts };
-  if (rival.type === "OFFER") return { cause: "SMALLER_SHARE_AFTER_START", ...facts };
+  const isTaker = "count" in own && takersOf(state, own).has(clientKey(rival.client));
+  if (rival.type === "OFFER" && !isTaker) return { cause: "SMALLER_SHARE_AFTER_START", ...facts };
   return { cause: "TURN", ...facts };
 }
 

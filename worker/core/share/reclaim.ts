@@ -13,7 +13,7 @@ import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
 import { addQuantities, quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import type { Change } from "../../std/table.ts";
-import { awaitedBeside, isOwed } from "../facts/claim.ts";
+import { awaitedBeside, collectedBeside, isOwed } from "../facts/claim.ts";
 import { countedSizeOf, wantsGpus } from "../facts/gpus.ts";
 import { noticeOf } from "../facts/role.ts";
 import { type Holder, holdsResources } from "../facts/task.ts";
@@ -139,8 +139,14 @@ export class Reclaim {
     const { [GPU_SHARE]: _, ...size } = countedSizeOf(state, claim);
     this.#size = size;
     this.#kinds = wantsGpus(claim) ? ["gpus"] : Object.keys(size);
+    const { frameworkId, id } = claim;
+    const collected = frameworkId && id ? collectedBeside(state, claimKey(frameworkId, id)) : {};
     const gaps = this.#levelsOf(this.#own).flatMap((branches) =>
-      this.#kinds.map((kind) => this.#gapOf(branches, kind) / quantityOf(this.#size, kind)),
+      this.#kinds.map(
+        (kind) =>
+          (this.#gapOf(branches, kind) - quantityOf(collected, kind)) /
+          quantityOf(this.#size, kind),
+      ),
     );
     // A role that the tree lacks has no claim yet.
     const isKnown = this.#own.length === partsOf(claim.role).length;
@@ -154,6 +160,17 @@ export class Reclaim {
     const isSibling =
       theirs[at] !== this.#own[at] && (at === 0 || theirs[at - 1] === this.#own[at - 1]);
     return isSibling && this.#priorityOf(theirs[at]) === this.#priorityOf(this.#own[at]);
+  }
+
+  /** Whether the rival uses a larger part of its fair share than the claim's role does. */
+  isBehind(role: string): boolean {
+    const theirs = this.#fairShares.branchesOf(role).slice(0, this.common + 1);
+    const { use = {}, wanted } = theirs[this.common] ?? {};
+    return this.#kinds.some((kind) => {
+      const ratio = quantityOf(use, kind) / Math.max(1, this.#protectedOf(theirs, kind));
+      // Without a claim, a role's fair share equals its use until that reaches its weighted part.
+      return ratio > (wanted?.has(kind) ? this.#ratioAfter(0, kind) : 1);
+    });
   }
 
   /** Victims that are being stopped still count, so that the claim keeps its size meanwhile. */

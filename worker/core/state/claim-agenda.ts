@@ -7,7 +7,7 @@ import type { AgentId } from "../../protocol/ids.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { least } from "../../std/least.ts";
 import type { HoldRow } from "./claim-rows.ts";
-import type { AgentRow, Client } from "./rows.ts";
+import type { AgentRow, Client, TaskRow } from "./rows.ts";
 
 /** Room for `count` more instances of a claim on an agent. A lower `score` is better. */
 export interface Opening {
@@ -55,6 +55,14 @@ export interface Precedence {
   readonly reclaimsAt?: number | undefined;
   /** Ascends in the order in which claims got it. */
   readonly number: number;
+}
+
+/** A client's last large task, which has ended; see `claim/recent-use.ts`. */
+interface RecentUse {
+  readonly task: TaskRow;
+  /** The key of the claim for the next task of its size. */
+  readonly successor?: string;
+  readonly endMs: number;
 }
 
 /** Offers of an agent's held resources to the clients ahead; see `claim/contest.ts`. */
@@ -168,6 +176,8 @@ export class ClaimAgenda {
   finishedOn = new Map<AgentId, number>();
   /** The claims that join a colleague's in the queue, because their person lags behind. */
   lagging: ReadonlySet<string> = new Set();
+  /** By client. */
+  recentUse = new Map<string, RecentUse>();
   /** A moving average of how long the tasks ran that have finished. */
   meanLengthMs: number | undefined;
   /** By framework and role, oldest first. They outlast the claims. */

@@ -161,7 +161,7 @@ export interface CatchUp {
   readonly instances: number;
   /** For VICTIMS: the machines or its team's limit are too small for all its instances. */
   readonly isOversize?: boolean;
-  /** The colleague with whom the claim's person catches up. */
+  /** With whom it catches up: a colleague (`personOf`), or the key of a client in its team. */
   readonly leader?: string | undefined;
 }
 

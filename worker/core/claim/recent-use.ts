@@ -1,0 +1,81 @@
+/**
+ * Counts a client's last large task for a while after it has ended. Between two such tasks the
+ * client has no share, so it would always go first, however far each task exceeds its fair share.
+ */
+
+import { scaleQuantities } from "../../resources/quantities.ts";
+import { allocationOf } from "../allocator/allocation.ts";
+import type { Shift } from "../allocator/use-order.ts";
+import { unitOf } from "../facts/claim.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
+import type { TaskRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { clientKey, keyOf } from "../state/tables.ts";
+import type { Turn } from "../state/turn.ts";
+import { isSameSizeAs, usesSameAmount } from "./same-size.ts";
+
+/** If the whole task counted, the client would tie with those that still run one of its size. */
+const PART_MAX = 0.5;
+
+/** A service or a series of runs claims the successor within this time. */
+const SUCCESSOR_MS = 15_000;
+
+/** Call it when a task has exited by itself, with the row that it had while it ran. */
+export function noteRecentUse({ state, nowMs }: Turn, task: TaskRow): void {
+  const { claims, tables } = state;
+  // With a half-life, past use has this job.
+  if (tables.pastUse.size > 0) return;
+  const client = clientKey(task);
+  const waiting = waitingClaim(state, claims.recentUse.get(client)?.successor);
+  // A small task must not replace the large one that still counts.
+  if (waiting !== undefined && !isSameSizeAs(waiting)(task)) return;
+  claims.recentUse.set(client, { task, endMs: nowMs });
+  for (const key of claims.ranks.keys()) {
+    const claim = tables.claim.get(key);
+    if (claim?.role === task.role) noteSuccessor(state, claim);
+  }
+}
+
+/** Call it when a claim enters the queue. */
+export function noteSuccessor(state: MasterState, claim: ClaimRow): void {
+  const { claims, tables } = state;
+  const recent = claims.recentUse.get(clientKey(claim));
+  if (recent === undefined || recent.successor !== undefined) return;
+  const key = keyOf.claim(claim);
+  // One task does not tell whether its client ran as much as a whole gang.
+  if (claim.together && !tables.plan.get(key)?.isRepeat) return;
+  if (waitingClaim(state, key) !== undefined && isSameSizeAs(claim)(recent.task))
+    claims.recentUse.set(clientKey(claim), { ...recent, successor: key });
+}
+
+/** Forgets the tasks for which no successor waits. */
+export function reviewRecentUse({ state, nowMs }: Turn): void {
+  const { recentUse } = state.claims;
+  for (const [client, { successor, endMs }] of recentUse)
+    if (successor ? !state.tables.claim.has(successor) : endMs + SUCCESSOR_MS < nowMs)
+      recentUse.delete(client);
+}
+
+/** Each waiting client's mean use since its last task was launched. */
+export function recentShifts(state: MasterState): readonly Shift[] {
+  const { recentUse, positionedMs } = state.claims;
+  const shifts: Shift[] = [];
+  for (const { successor, task, endMs } of recentUse.values()) {
+    const claim = waitingClaim(state, successor);
+    const ranMs = endMs - (task.launchedMs ?? endMs);
+    if (claim === undefined || ranMs <= 0) continue;
+    const part = Math.min(PART_MAX, ranMs / (ranMs + Math.max(0, positionedMs - endMs)));
+    shifts.push({
+      client: claim,
+      thousandths: scaleQuantities(claim.resources, part * unitOf(claim)),
+    });
+  }
+  return shifts;
+}
+
+/** Undefined once the claim is gone, or its client runs as much again. */
+function waitingClaim(state: MasterState, key: string | undefined): ClaimRow | undefined {
+  const claim = key === undefined ? undefined : state.tables.claim.get(key);
+  if (claim === undefined || !allocationOf(state).useOrder().wantsOffers(claim)) return undefined;
+  return usesSameAmount(state, claim) ? undefined : claim;
+}

@@ -1,0 +1,35 @@
+/** Compares a claim with the work that its client runs. */
+
+import { containsQuantities, quantitiesOf, scaleQuantities } from "../../resources/quantities.ts";
+import { allocationOf } from "../allocator/allocation.ts";
+import { holdsResources } from "../facts/task.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
+import type { TaskRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+
+/** A task counts as one of the claim's size from this part of it. The rest may be its executor. */
+const SAME_SIZE = 0.75;
+
+/** Whether the client already runs work that is as large as what must start at once. */
+export function runsSameSize(state: MasterState, claim: ClaimRow): boolean {
+  if (!usesSameAmount(state, claim)) return false;
+  const tasks = state.index.tasksOfFramework(claim.frameworkId);
+  state.claims.work -= tasks.length >> 2;
+  return tasks.some(isSameSizeAs(claim));
+}
+
+/** Like `runsSameSize`, but smaller tasks may add up to that amount. */
+export function usesSameAmount(state: MasterState, claim: ClaimRow): boolean {
+  const least = scaleQuantities(claim.resources, SAME_SIZE * (claim.together ? claim.count : 1));
+  return containsQuantities(allocationOf(state).useOrder().useOf(claim), least);
+}
+
+/** Finds the tasks of the claim's client that are about as large as its instances, or larger. */
+export function isSameSizeAs(claim: ClaimRow): (task: TaskRow) => boolean {
+  const least = scaleQuantities(claim.resources, SAME_SIZE);
+  return (task) =>
+    task.role === claim.role &&
+    task.frameworkId === claim.frameworkId &&
+    holdsResources(task) &&
+    containsQuantities(quantitiesOf(task.resources), least);
+}

@@ -1,0 +1,93 @@
+/**
+ * Finds the launches that reclaiming would undo. The policy counts all that a team uses, but a
+ * claim reclaims by the resources that it needs. So a team with many GPUs would lose each freed CPU
+ * to a team with a smaller share, and then stop that team's task to get it back.
+ */
+
+import { quantityOf } from "../../resources/quantities.ts";
+import { topRole } from "../../resources/roles.ts";
+import { unitOf } from "../facts/claim.ts";
+import { wantsGpus } from "../facts/gpus.ts";
+import { noticeOf, partingDepth } from "../facts/role.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
+import type { Client } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { clientKey } from "../state/tables.ts";
+import { partsOf } from "./fair-shares.ts";
+import { Reclaim } from "./reclaim.ts";
+
+/** So many claims of the queue are examined, since each costs a comparison of fair shares. */
+const EXAMINED_MAX = 16;
+
+/** The keys of the clients whose claims would reclaim the next task of this claim. */
+export function takersOf(state: MasterState, claim: ClaimRow): ReadonlySet<string> {
+  if (!isOn(state) || !isPreemptible(state, claim.role) || wantsGpus(claim)) return new Set();
+  const takers = candidatesIn(state).filter((it) => wouldTakeBack(state, it, claim.role));
+  return new Set(takers.map(clientKey));
+}
+
+/** Finds the roles whose next task would be reclaimed for this claim, or another of its team. */
+export function takenBackBy(state: MasterState, claim: ClaimRow): (role: string) => boolean {
+  if (!isOn(state) || !usesOtherKinds(state, claim)) return () => false;
+  const own = candidatesIn(state).filter((it) => topRole(it.role) === topRole(claim.role));
+  return (role) =>
+    role !== claim.role &&
+    isPreemptible(state, role) &&
+    own.some((it) => wouldTakeBack(state, it, role));
+}
+
+/**
+ * Whether the client is below its fair share of what it claims, whatever its dominant share. It must
+ * then keep its claim after a launch, because `wouldTakeBack` protects only claims.
+ */
+export function mayTakeBack(state: MasterState, { frameworkId, role }: Client): boolean {
+  if (!isOn(state)) return false;
+  const claims = state.index
+    .claimsOfFramework(frameworkId)
+    .filter((it) => it.role === role && usesOtherKinds(state, it));
+  const fits = (claim: ClaimRow): boolean =>
+    role.split("/").some((_, depth) => new Reclaim(state, claim, depth).instances > 0);
+  return claims.slice(0, EXAMINED_MAX).some(fits);
+}
+
+function candidatesIn(state: MasterState): readonly ClaimRow[] {
+  const found: ClaimRow[] = [];
+  for (const key of state.claims.ranks.keys()) {
+    const claim = state.tables.claim.get(key);
+    if (claim !== undefined && usesOtherKinds(state, claim)) found.push(claim);
+    if (found.length === EXAMINED_MAX) break;
+  }
+  return found;
+}
+
+/** Whether the claim is further below its fair share than a preemptible role, and so may reclaim. */
+function wouldTakeBack(state: MasterState, claim: ClaimRow, role: string): boolean {
+  if (role === claim.role) return false;
+  const rival = topRole(role);
+  const { guarantees = {} } = state.tables.role.get(rival)?.quota ?? {};
+  const isGuaranteed = (kind: string): boolean =>
+    state.allocation.roleUse().usedBy(rival, kind) < quantityOf(guarantees, kind);
+  if (rival !== topRole(claim.role) && Object.keys(claim.resources).some(isGuaranteed))
+    return false;
+  const reclaim = new Reclaim(state, claim, partingDepth(partsOf(claim.role), partsOf(role)));
+  return reclaim.instances >= unitOf(claim) && reclaim.isRival(role) && reclaim.isBehind(role);
+}
+
+function isPreemptible({ tables }: MasterState, role: string): boolean {
+  return noticeOf(tables.role, role) !== undefined;
+}
+
+function isOn({ tables }: MasterState): boolean {
+  return tables.cluster.get("cluster")?.sharing?.reclaimAfterMs !== undefined;
+}
+
+/**
+ * Whether the team uses resources that its claim does not need.
+ * GPU claims have an order of their own.
+ */
+function usesOtherKinds({ allocation }: MasterState, claim: ClaimRow): boolean {
+  const isOther = (kind: string): boolean =>
+    quantityOf(claim.resources, kind) === 0 &&
+    allocation.roleUse().usedBy(topRole(claim.role), kind) > 0;
+  return !wantsGpus(claim) && Object.keys(allocation.total).some(isOther);
+}
