@@ -232,10 +232,13 @@ test.each([
 });
 
 test.each([
-  [undefined, undefined],
-  [60, "CONTESTED"],
-])("with reclaiming after %s s, a start before another team has the doubt %s", (seconds, doubt) => {
+  [undefined, 30, undefined],
+  [60, undefined, undefined],
+  [60, 30, "CONTESTED"],
+])("with reclaiming after %s s and a notice of %s s, the doubt is %s", (seconds, notice, doubt) => {
   const market = holding();
+  const set_preemptible = { roles: [{ role: "lab", notice_seconds: notice }] };
+  if (notice) market.say(`own ${JSON.stringify({ type: "SET_PREEMPTIBLE", set_preemptible })}`);
   const set_policy = { policy: "drf", reclaim_after_seconds: seconds };
   market.say(`own ${JSON.stringify({ type: "SET_POLICY", set_policy })}`);
   market.claim("batch");

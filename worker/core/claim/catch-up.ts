@@ -94,7 +94,9 @@ function leadingClient(state: MasterState, claim: ClaimRow): string | undefined 
   const last = order.read({ random: prng(0), tied: [claim], ties: "LOST", shifts }, (clients) =>
     [...clients].findLast(({ role }) => topRole(role) === topRole(claim.role)),
   );
-  return last && areRelated(last, claim) ? clientKey(last) : undefined;
+  // By priority or lottery, a client can be last although it runs nothing.
+  const leads = last && areRelated(last, claim) && order.shareOf(last) > 0;
+  return leads ? clientKey(last) : undefined;
 }
 
 /** Whether the claim has collected too little to stay with its plan. */

@@ -112,19 +112,17 @@ function aheadOf(
   const seed = terms.random.below(2 ** 31);
   const recent = recentShifts(state);
   const shifts = [...(terms.shifts ?? []), ...recent];
-  const takers = takersOf(state, claim);
   const ahead = order.read({ shifts, random: prng(seed), tied: [claim], ties }, (clients) => {
     const found = new Set<Client>();
-    let isPast = false;
     for (const client of clients) {
-      isPast ||= isOwn(client);
-      if (isPast && takers.size === 0) break;
-      if ((!isPast || takers.has(clientKey(client))) && mayGoFirst(client)) found.add(client);
+      if (isOwn(client)) break;
+      if (mayGoFirst(client)) found.add(client);
     }
     return found;
   });
-  if (!terms.shifts?.length || ahead.size === 0) return [...ahead];
-  // The shifts decide only whether the claim waits. Who goes instead depends on the real shares.
+  const takers = takersOf(state, claim).filter((it) => order.wantsOffers(it) && mayGoFirst(it));
+  if (!terms.shifts?.length || ahead.size === 0) return joined([...ahead], takers);
+  // The shifts decide only whether the claim waits. Current and recent use decide who goes instead.
   return order.read({ shifts: recent, random: prng(seed), tied: [claim], ties }, (clients) => {
     const found: Client[] = [];
     for (const client of clients) {
@@ -132,8 +130,14 @@ function aheadOf(
       ahead.delete(client);
       if (!isOwn(client) && mayGoFirst(client)) found.push(client);
     }
-    return found;
+    return joined(found, takers);
   });
+}
+
+/** Each client appears once, at its first place. */
+function joined(first: readonly Client[], then: readonly Client[]): readonly Client[] {
+  if (then.length === 0) return first;
+  return [...new Map([...first, ...then].map((it) => [clientKey(it), it])).values()];
 }
 
 /** The claim has won what was freed on the agent. It gets precedence, or passes more clients. */

@@ -3,7 +3,7 @@
  * client has no share, so it would always go first, however far each task exceeds its fair share.
  */
 
-import { scaleQuantities } from "../../resources/quantities.ts";
+import { containsQuantities, quantitiesOf, scaleQuantities } from "../../resources/quantities.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import type { Shift } from "../allocator/use-order.ts";
 import { unitOf } from "../facts/claim.ts";
@@ -23,13 +23,20 @@ const SUCCESSOR_MS = 15_000;
 /** Call it when a task has exited by itself, with the row that it had while it ran. */
 export function noteRecentUse({ state, nowMs }: Turn, task: TaskRow): void {
   const { claims, tables } = state;
-  // With a half-life, past use has this job.
+  // With a half-life, past use already counts ended tasks.
   if (tables.pastUse.size > 0) return;
-  const client = clientKey(task);
-  const waiting = waitingClaim(state, claims.recentUse.get(client)?.successor);
-  // A small task must not replace the large one that still counts.
-  if (waiting !== undefined && !isSameSizeAs(waiting)(task)) return;
-  claims.recentUse.set(client, { task, endMs: nowMs });
+  const size = quantitiesOf(task.resources);
+  const use = allocationOf(state).useOrder().useOf(task);
+  if (task.terms?.unit === undefined && containsQuantities(use, size)) return;
+  // A small task must not replace a large one that may still count.
+  const known = claims.recentUse.get(clientKey(task));
+  const successor = tables.claim.get(known?.successor ?? "");
+  const isAsLarge = successor
+    ? isSameSizeAs(successor)(task)
+    : containsQuantities(size, quantitiesOf(known?.task.resources ?? []));
+  if (!isAsLarge) return;
+  claims.recentUse.set(clientKey(task), { task, endMs: nowMs });
+  claims.work -= claims.ranks.size >> 2;
   for (const key of claims.ranks.keys()) {
     const claim = tables.claim.get(key);
     if (claim?.role === task.role) noteSuccessor(state, claim);
@@ -42,7 +49,7 @@ export function noteSuccessor(state: MasterState, claim: ClaimRow): void {
   const recent = claims.recentUse.get(clientKey(claim));
   if (recent === undefined || recent.successor !== undefined) return;
   const key = keyOf.claim(claim);
-  // One task does not tell whether its client ran as much as a whole gang.
+  // One ended task does not show that the client ran a whole gang.
   if (claim.together && !tables.plan.get(key)?.isRepeat) return;
   if (waitingClaim(state, key) !== undefined && isSameSizeAs(claim)(recent.task))
     claims.recentUse.set(clientKey(claim), { ...recent, successor: key });

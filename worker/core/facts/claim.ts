@@ -73,7 +73,7 @@ export function awaitedBeside(
 
 /**
  * What is held for the claims of the role that are catching up with this claim's person or client.
- * If that idle room gave this claim a right to reclaim, it would pass them and take the room back.
+ * That room counts as used. Otherwise this claim could reclaim, pass those claims and take it.
  */
 export function collectedBeside(state: MasterState, key: string): Quantities {
   const { claims, index, tables } = state;
@@ -81,7 +81,8 @@ export function collectedBeside(state: MasterState, key: string): Quantities {
   if (claim === undefined || index.hasVictims(key) || isOwed(state, key)) return {};
   const holds = [...claims.precedences].flatMap(([otherKey, { ahead }]) => {
     const other = tables.claim.get(otherKey);
-    if (other?.role !== claim.role || index.hasVictims(otherKey)) return [];
+    if (other?.role !== claim.role || index.hasVictims(otherKey) || isOwed(state, otherKey))
+      return [];
     const { catchUp } = tables.plan.get(otherKey) ?? {};
     const isCatchingUp =
       other.frameworkId === claim.frameworkId
@@ -89,7 +90,7 @@ export function collectedBeside(state: MasterState, key: string): Quantities {
         : catchUp !== undefined && plan?.isRepeat && !ahead.has(clientKey(claim));
     return isCatchingUp ? index.holdsOfClaim(otherKey).filter(hasBegun) : [];
   });
-  return quantitiesOf(holds.flatMap(({ resources }) => resources));
+  return quantitiesOf(holds.flatMap((it) => state.allocation.counted(it).resources));
 }
 
 export function personOf({ author, user }: ClaimRow | TaskRow): string {

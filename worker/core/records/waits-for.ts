@@ -57,7 +57,8 @@ export function waitsFor(
   if (decidesBy !== "SHARE" && decidesBy !== "PRIORITY") return { cause: "POLICY", ...names };
   const facts = { ...names, share: theirs.share, own_share: ours.share };
   if (theirs.share < ours.share) return { cause: "SMALLER_SHARE", ...facts };
-  const isTaker = "count" in own && takersOf(state, own).has(clientKey(rival.client));
+  const isTaker =
+    "count" in own && takersOf(state, own).map(clientKey).includes(clientKey(rival.client));
   if (rival.type === "OFFER" && !isTaker) return { cause: "SMALLER_SHARE_AFTER_START", ...facts };
   return { cause: "TURN", ...facts };
 }

@@ -162,7 +162,7 @@ export class Reclaim {
     return isSibling && this.#priorityOf(theirs[at]) === this.#priorityOf(this.#own[at]);
   }
 
-  /** Whether the rival uses a larger part of its fair share than the claim's role does. */
+  /** Whether the claim's role uses a smaller part of its fair share than `role`. */
   isBehind(role: string): boolean {
     const theirs = this.#fairShares.branchesOf(role).slice(0, this.common + 1);
     const { use = {}, wanted } = theirs[this.common] ?? {};

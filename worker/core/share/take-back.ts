@@ -12,28 +12,30 @@ import { noticeOf, partingDepth } from "../facts/role.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { Client } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { clientKey } from "../state/tables.ts";
 import { partsOf } from "./fair-shares.ts";
 import { Reclaim } from "./reclaim.ts";
 
-/** So many claims of the queue are examined, since each costs a comparison of fair shares. */
-const EXAMINED_MAX = 16;
+/** At most so many claims are compared with a role. */
+const EXAMINED_MAX = 8;
+/** What one such comparison costs, in the allocator's steps. */
+const COMPARISON_WORK = 20;
 
-/** The keys of the clients whose claims would reclaim the next task of this claim. */
-export function takersOf(state: MasterState, claim: ClaimRow): ReadonlySet<string> {
-  if (!isOn(state) || !isPreemptible(state, claim.role) || wantsGpus(claim)) return new Set();
-  const takers = candidatesIn(state).filter((it) => wouldTakeBack(state, it, claim.role));
-  return new Set(takers.map(clientKey));
+/** The clients whose claims would reclaim the next task of this claim. */
+export function takersOf(state: MasterState, claim: ClaimRow): readonly Client[] {
+  if (!isOn(state) || !isPreemptible(state, claim.role) || wantsGpus(claim)) return [];
+  return candidatesIn(state, ({ role }) => role !== claim.role)
+    .filter((it) => wouldTakeBack(state, it, claim.role))
+    .map(({ frameworkId, role }) => ({ frameworkId, role }));
 }
 
-/** Finds the roles whose next task would be reclaimed for this claim, or another of its team. */
+/** Finds the roles whose next task would be reclaimed for this claim, or for a closer relative. */
 export function takenBackBy(state: MasterState, claim: ClaimRow): (role: string) => boolean {
   if (!isOn(state) || !usesOtherKinds(state, claim)) return () => false;
-  const own = candidatesIn(state).filter((it) => topRole(it.role) === topRole(claim.role));
+  const own = candidatesIn(state, ({ role }) => topRole(role) === topRole(claim.role));
+  const depthOf = (role: string): number => partingDepth(partsOf(claim.role), partsOf(role));
   return (role) =>
-    role !== claim.role &&
     isPreemptible(state, role) &&
-    own.some((it) => wouldTakeBack(state, it, role));
+    own.some((it) => depthOf(it.role) > depthOf(role) && wouldTakeBack(state, it, role));
 }
 
 /**
@@ -50,19 +52,24 @@ export function mayTakeBack(state: MasterState, { frameworkId, role }: Client): 
   return claims.slice(0, EXAMINED_MAX).some(fits);
 }
 
-function candidatesIn(state: MasterState): readonly ClaimRow[] {
+function candidatesIn(
+  state: MasterState,
+  isMeant: (claim: ClaimRow) => boolean,
+): readonly ClaimRow[] {
   const found: ClaimRow[] = [];
   for (const key of state.claims.ranks.keys()) {
     const claim = state.tables.claim.get(key);
-    if (claim !== undefined && usesOtherKinds(state, claim)) found.push(claim);
+    const { declines, resumesMs } = state.tables.plan.get(key) ?? {};
+    if (claim === undefined || declines || resumesMs !== undefined) continue;
+    if (isMeant(claim) && usesOtherKinds(state, claim)) found.push(claim);
     if (found.length === EXAMINED_MAX) break;
   }
   return found;
 }
 
-/** Whether the claim is further below its fair share than a preemptible role, and so may reclaim. */
+/** Whether the claim fits into its fair share, and its role uses less of that than `role` does. */
 function wouldTakeBack(state: MasterState, claim: ClaimRow, role: string): boolean {
-  if (role === claim.role) return false;
+  state.claims.work -= COMPARISON_WORK;
   const rival = topRole(role);
   const { guarantees = {} } = state.tables.role.get(rival)?.quota ?? {};
   const isGuaranteed = (kind: string): boolean =>
@@ -77,8 +84,8 @@ function isPreemptible({ tables }: MasterState, role: string): boolean {
   return noticeOf(tables.role, role) !== undefined;
 }
 
-function isOn({ tables }: MasterState): boolean {
-  return tables.cluster.get("cluster")?.sharing?.reclaimAfterMs !== undefined;
+function isOn({ claims, tables }: MasterState): boolean {
+  return claims.mayPreempt && tables.cluster.get("cluster")?.sharing?.reclaimAfterMs !== undefined;
 }
 
 /**
