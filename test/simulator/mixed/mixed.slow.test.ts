@@ -50,6 +50,22 @@ test("a gang starts on the CPUs beside GPUs that other work waits for", async ()
   expect(tasks.filter(({ name }) => name === "gang1")).toHaveLength(2);
 });
 
+test("a run preempts nothing for an earlier claim that waits for GPUs", async () => {
+  const actions = [
+    { at: 0, type: "priority", role: "a", value: 10 },
+    { at: 0, type: "notice", role: "b", value: 30 },
+    ...[
+      { at: 5, name: "run0", role: "b", instances: 4 },
+      { at: 10, name: "run1", role: "a", instances: 4, gpus: 1 },
+      { at: 20, name: "run2", role: "a", instances: 1 },
+    ].map((it) => ({ type: "submit", kind: "run", cpus: 1, ...it })),
+  ];
+  const machines = [{ name: "m0", cpus: 6, gpus: 2 }];
+  const { tasks } = await play({ seed: 1, machines, fleets: [], actions }, 120);
+  expect(tasks.filter(({ name }) => name === "run2")).toHaveLength(1);
+  expect(tasks.filter(({ state }) => state === "killed")).toHaveLength(1);
+});
+
 test.each(openSeeds())("open seed $seed still fails", async (open) => {
   expectStillOpen(open, judge(await play(generate(open.seed))));
 });

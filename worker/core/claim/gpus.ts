@@ -4,6 +4,7 @@
  */
 
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
+import { add, common, isEmpty, NO_RESOURCES, subtract } from "../../resources/algebra.ts";
 import { isEmptyQuantities, quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { allocationOf } from "../allocator/allocation.ts";
@@ -11,9 +12,10 @@ import type { UseOrder } from "../allocator/use-order.ts";
 import { hasCapability } from "../facts/framework.ts";
 import { isGpu, wantsGpus } from "../facts/gpus.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
-import type { Client } from "../state/rows.ts";
+import type { AgentRow, Client } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
+import { UNKNOWN } from "./blockers.ts";
 
 /** A team could add a GPU to each task, so GPU work goes first only up to this part of the CPUs. */
 const FIRST_UP_TO = 0.5;
@@ -62,5 +64,29 @@ export function inProportion({ wanted }: Pick<HoldRow, "wanted">, room: Resource
     const thousandths = Math.min(it.thousandths, left.get(it.name) ?? 0);
     left.set(it.name, (left.get(it.name) ?? 0) - thousandths);
     return thousandths > 0 ? [{ ...it, thousandths }] : [];
+  });
+}
+
+/**
+ * A hold whose GPUs have no known end takes none of the CPUs that are freed meanwhile. Later claims
+ * subtract all that it wants, so this takes those CPUs off the occupants. Otherwise such a claim
+ * would preempt tasks for the hold too, and their successors would get the room back.
+ */
+export function withoutAwaited<
+  Occupant extends { resources: Resources; endMs: number; yields?: boolean },
+>(agent: AgentRow, holds: readonly HoldRow[], occupants: readonly Occupant[]): readonly Occupant[] {
+  const forGpus = holds.filter(({ wanted }) => wanted.some(isGpu));
+  if (forGpus.length === 0) return occupants;
+  const coming = occupants
+    .filter(({ endMs }) => endMs >= UNKNOWN)
+    .reduce((rest, it) => subtract(rest, common(rest, it.resources.filter(isGpu))), agent.total);
+  let awaited = forGpus
+    .map((hold) => subtract(hold.wanted, inProportion(hold, common(hold.wanted, coming))))
+    .reduce((sum, it) => add(sum, it), NO_RESOURCES);
+  return occupants.map((it) => {
+    if (it.endMs !== UNKNOWN || it.yields || isEmpty(awaited)) return it;
+    const part = common(awaited, it.resources);
+    awaited = subtract(awaited, part);
+    return { ...it, resources: subtract(it.resources, part) };
   });
 }

@@ -17,7 +17,7 @@ import { mismatchOf, strip } from "../allocator/capabilities.ts";
 import { isInService, machineOf } from "../facts/agent.ts";
 import { perAgentOf } from "../facts/claim.ts";
 import { takesWork } from "../facts/fleet.ts";
-import { wantsGpus } from "../facts/gpus.ts";
+import { isGpu, wantsGpus } from "../facts/gpus.ts";
 import { lacksIn, strictIsolation } from "../facts/isolation.ts";
 import { admits, constraintsOf, storedConstraints } from "../facts/offer-constraints.ts";
 import { holdsResources } from "../facts/task.ts";
@@ -30,6 +30,7 @@ import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import { endMsOf, NEVER, OVERDUE, UNKNOWN } from "./blockers.ts";
+import { withoutAwaited } from "./gpus.ts";
 import { guaranteedSpareOn } from "./guaranteed-spare.ts";
 import { isPorts, portAmounts, portFits, portNeeds, takePorts } from "./ports.ts";
 
@@ -328,9 +329,20 @@ export class Fitter {
     const known = this.#occupants.get(id);
     if (known) return known;
     const staying = guaranteedSpareOn(this.#state, this.claim, agent, this.#unused);
-    const occupants = occupantsOf(this.#state, id, this.key, staying).map(withoutOfferedPorts);
+    const all = occupantsOf(this.#state, id, this.key, staying).map(withoutOfferedPorts);
+    const occupants = this.#besideGpuHolds(agent, all);
     this.#occupants.set(id, occupants);
     return occupants;
+  }
+
+  #besideGpuHolds(agent: AgentRow, occupants: readonly Occupant[]): readonly Occupant[] {
+    const { claims, index } = this.#state;
+    if (!agent.total.some(isGpu) || wantsGpus(this.claim)) return occupants;
+    const rank = claims.ranks.get(this.key) ?? claims.ranks.size;
+    const earlier = index
+      .holdsOfAgent(agent.id)
+      .filter((it) => rankOf(this.#state, it) < rank && !claims.passed.has(claimKeyOf(it)));
+    return withoutAwaited(agent, earlier, occupants);
   }
 
   /** Soonest first. */
@@ -389,7 +401,7 @@ export class Fitter {
   readyMsOf(agent: AgentRow, wanted: Resources, occupants: readonly Occupant[]): number {
     let room = this.#leftBy(agent);
     if (!contains(room, wanted)) return NEVER;
-    for (const { resources, endMs } of occupants) {
+    for (const { resources, endMs } of this.#besideGpuHolds(agent, occupants)) {
       room = this.#without(room, resources);
       if (!contains(room, wanted)) return endMs;
     }
