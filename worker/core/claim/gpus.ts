@@ -68,23 +68,26 @@ export function inProportion({ wanted }: Pick<HoldRow, "wanted">, room: Resource
 }
 
 /**
- * A hold whose GPUs have no known end takes none of the CPUs that are freed meanwhile. Later claims
- * subtract all that it wants, so this takes those CPUs off the occupants. Otherwise such a claim
- * would preempt tasks for the hold too, and their successors would get the room back.
+ * A hold takes no CPUs or memory for the GPUs that it lacks, but later claims subtract all that it
+ * wants. While those GPUs have no known end, this takes that part off the occupants. Otherwise a
+ * later claim would preempt tasks for the hold too, and their successors would get the room back.
  */
 export function withoutAwaited<
   Occupant extends { resources: Resources; endMs: number; yields?: boolean },
 >(agent: AgentRow, holds: readonly HoldRow[], occupants: readonly Occupant[]): readonly Occupant[] {
   const forGpus = holds.filter(({ wanted }) => wanted.some(isGpu));
   if (forGpus.length === 0) return occupants;
-  const coming = occupants
+  let coming = occupants
     .filter(({ endMs }) => endMs >= UNKNOWN)
     .reduce((rest, it) => subtract(rest, common(rest, it.resources.filter(isGpu))), agent.total);
-  let awaited = forGpus
-    .map((hold) => subtract(hold.wanted, inProportion(hold, common(hold.wanted, coming))))
-    .reduce((sum, it) => add(sum, it), NO_RESOURCES);
+  let awaited = NO_RESOURCES;
+  for (const hold of forGpus) {
+    const room = common(hold.wanted, coming);
+    awaited = add(awaited, subtract(hold.wanted, inProportion(hold, room)));
+    coming = subtract(coming, room.filter(isGpu));
+  }
   return occupants.map((it) => {
-    if (it.endMs !== UNKNOWN || it.yields || isEmpty(awaited)) return it;
+    if (it.endMs > UNKNOWN || it.yields || isEmpty(awaited)) return it;
     const part = common(awaited, it.resources);
     awaited = subtract(awaited, part);
     return { ...it, resources: subtract(it.resources, part) };

@@ -336,12 +336,12 @@ export class Fitter {
   }
 
   #besideGpuHolds(agent: AgentRow, occupants: readonly Occupant[]): readonly Occupant[] {
-    const { claims, index } = this.#state;
+    const { claims } = this.#state;
     if (!agent.total.some(isGpu) || wantsGpus(this.claim)) return occupants;
     const rank = claims.ranks.get(this.key) ?? claims.ranks.size;
-    const earlier = index
-      .holdsOfAgent(agent.id)
-      .filter((it) => rankOf(this.#state, it) < rank && !claims.passed.has(claimKeyOf(it)));
+    const earlier = holdsInOrder(this.#state, agent.id).filter(
+      (it) => rankOf(this.#state, it) < rank && !claims.passed.has(claimKeyOf(it)),
+    );
     return withoutAwaited(agent, earlier, occupants);
   }
 

@@ -7,6 +7,7 @@ import { containsQuantities, quantitiesOf, scaleQuantities } from "../../resourc
 import { allocationOf } from "../allocator/allocation.ts";
 import type { Shift } from "../allocator/use-order.ts";
 import { unitOf } from "../facts/claim.ts";
+import type { RecentUse } from "../state/claim-agenda.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -21,7 +22,8 @@ const PART_MAX = 0.5;
 const SUCCESSOR_MS = 15_000;
 
 /** Call it when a task has exited by itself, with the row that it had while it ran. */
-export function noteRecentUse({ state, nowMs }: Turn, task: TaskRow): void {
+export function noteRecentUse(turn: Turn, task: TaskRow): void {
+  const { state, nowMs } = turn;
   const { claims, tables } = state;
   // With a half-life, past use already counts ended tasks.
   if (tables.pastUse.size > 0) return;
@@ -34,7 +36,7 @@ export function noteRecentUse({ state, nowMs }: Turn, task: TaskRow): void {
   const isAsLarge = successor
     ? isSameSizeAs(successor)(task)
     : containsQuantities(size, quantitiesOf(known?.task.resources ?? []));
-  if (!isAsLarge) return;
+  if (!isAsLarge && known && !hasLapsed(turn, known)) return;
   claims.recentUse.set(clientKey(task), { task, endMs: nowMs });
   claims.work -= claims.ranks.size >> 2;
   for (const key of claims.ranks.keys()) {
@@ -56,11 +58,13 @@ export function noteSuccessor(state: MasterState, claim: ClaimRow): void {
 }
 
 /** Forgets the tasks for which no successor waits. */
-export function reviewRecentUse({ state, nowMs }: Turn): void {
-  const { recentUse } = state.claims;
-  for (const [client, { successor, endMs }] of recentUse)
-    if (successor ? !state.tables.claim.has(successor) : endMs + SUCCESSOR_MS < nowMs)
-      recentUse.delete(client);
+export function reviewRecentUse(turn: Turn): void {
+  const { recentUse } = turn.state.claims;
+  for (const [client, recent] of recentUse) if (hasLapsed(turn, recent)) recentUse.delete(client);
+}
+
+function hasLapsed({ state, nowMs }: Turn, { successor, endMs }: RecentUse): boolean {
+  return successor ? !state.tables.claim.has(successor) : endMs + SUCCESSOR_MS < nowMs;
 }
 
 /** Each waiting client's mean use since its last task was launched. */

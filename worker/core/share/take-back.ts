@@ -15,7 +15,7 @@ import type { MasterState } from "../state/state.ts";
 import { partsOf } from "./fair-shares.ts";
 import { Reclaim } from "./reclaim.ts";
 
-/** At most so many claims are compared with a role. */
+/** Each question compares the fair shares of at most so many claims. */
 const EXAMINED_MAX = 8;
 /** What one such comparison costs, in the allocator's steps. */
 const COMPARISON_WORK = 20;

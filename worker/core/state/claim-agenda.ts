@@ -58,7 +58,7 @@ export interface Precedence {
 }
 
 /** A client's last large task, which has ended; see `claim/recent-use.ts`. */
-interface RecentUse {
+export interface RecentUse {
   readonly task: TaskRow;
   /** The key of the claim for the next task of its size. */
   readonly successor?: string;
