@@ -20,6 +20,8 @@ export const STEP_SECONDS = 15;
 /** For claims, contests, backoffs and filters. */
 const SLACK_SECONDS = 75;
 const LOOP_ROUNDS = 4;
+/** Two generations of the tasks of a queue. */
+const CATCH_UP_SECONDS = 300;
 
 /** A moment for each step of a history, and one for its end. */
 export type Moments = readonly Moment[];
@@ -124,13 +126,16 @@ const RIGHTS: Record<string, Right> = {
 function mayBeCollected(now: Moment, work: Work, name: string): boolean {
   const machine = now.machines.filter((it) => it.name === name);
   const ordinary = now.occupying.filter((it) => !it.spare);
+  // A claim for GPUs goes first, and holds a part of its CPUs with each GPU that is free.
+  const forGpus = now.waiting.filter((it) => it.gpus && makesClaims(it) && !now.fits(it));
+  const open = unique([...machine, ...unheldBy(now, forGpus)]);
   return now.waiting.some(
     (it) =>
       it !== work &&
       makesClaims(it) &&
       now.mayHold(it, ordinary) &&
       slotsFor(it, machine, []) > 0 &&
-      !now.fits(it, now.machines, ordinary),
+      !now.fits(it, it.gpus ? now.machines : open, ordinary),
   );
 }
 
@@ -355,7 +360,18 @@ function mayReserve({ history }: Moment, victim: Placed): boolean {
 
 /** Two queues of short tasks, of equal teams or of two people, are within a task of their parts. */
 export function* judgeShares(moments: Moments) {
-  const window = moments.filter(({ at }) => TIMES.settled <= at && at < TIMES.release);
+  const failures = [...unfairFrom(moments, TIMES.settled)];
+  // Late work for a fleet may displace a queue, which catches up only as other tasks end.
+  const arrivals = moments
+    .at(-1)
+    .all("submit")
+    .filter(({ at }) => at < TIMES.settled);
+  const from = Math.max(TIMES.settled, ...arrivals.map(({ at }) => at + CATCH_UP_SECONDS));
+  if (failures.length > 0 && !unfairFrom(moments, from).next().done) yield* failures;
+}
+
+function* unfairFrom(moments: Moments, from: number) {
+  const window = moments.filter(({ at }) => from <= at && at < TIMES.release);
   const [first] = window;
   if (!first || !window.every((it) => it.isCalm())) return;
   const { policy, halfLife } = first.setting("policy");
