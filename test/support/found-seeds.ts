@@ -242,6 +242,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 114632, bug: "a start was shown for a set whose claim was cut to one member" },
     { seed: 118002, bug: "the judge left a person no time to catch up after a late gang" },
     { seed: 118079, bug: "the judge counted on CPUs that were held for a claim for GPUs" },
+    { seed: 119241, bug: "a subrole that could replace a sibling passed its own preemptor" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },

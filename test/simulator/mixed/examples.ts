@@ -30,6 +30,17 @@ function besideGpuTeam(...work) {
 }
 
 export const EXAMPLES = {
+  "a subrole that could replace a sibling stays behind the gang that preempts both": example(
+    [4, 4],
+    150,
+    [
+      ...[quota("a", { guarantee: 4, lends: true }), notice("a")],
+      ...[priority("a/x"), { ...priority("a/urgent"), value: 20 }],
+      submit(5, "run0", "a/y", [1, 1], { usesNotice: true }),
+      submit(10, "run1", "a/x", [1, 1]),
+      submit(20, "gang2", "a/urgent", [2, 4]),
+    ],
+  ),
   "a service gets no CPU that a team with GPUs would reclaim": besideGpuTeam(
     submit(20, "service2", "b", [10, 1]),
   ),

@@ -124,7 +124,7 @@ export function queueOf(state: MasterState, preemptor?: string): readonly ClaimR
     const others = owed.includes(claim) ? [] : owed;
     const siblings = others.filter((it) => isRivalSibling(state, it, claim));
     const promised = siblings.map((it) => wanted.get(it) ?? {}).reduce(addQuantities, {});
-    const yields = siblings.some((it) => outranks(state, it.role, claim.role));
+    const urgent = siblings.filter((it) => outranks(state, it.role, claim.role));
     const reclaim = reclaimingOf(state, claim);
     const position = claims.positions.get(isFirst ? GPUS + client : client) ?? LAST - 1;
     return {
@@ -133,11 +133,13 @@ export function queueOf(state: MasterState, preemptor?: string): readonly ClaimR
       isAtLimit: Number(claims.atLimit.size > 0 && claims.atLimit.has(keyOf.claim(claim))),
       isGuaranteed: Number(
         ranksAsGuaranteed(state, claim, promised) ||
-          replacesSibling(state, claim, { promised, others }),
+          (replacesSibling(state, claim, { promised, others }) &&
+            urgent.every((it) => isInGuaranteeTier(state, it))),
       ),
       path: claim.role.split("/"),
       priorities: prioritiesOf(state, claim.role),
-      reclaimsAt: yields ? Infinity : (reclaim?.common ?? reclaimed.get(claim) ?? Infinity),
+      reclaimsAt:
+        urgent.length > 0 ? Infinity : (reclaim?.common ?? reclaimed.get(claim) ?? Infinity),
       isOwedShare: reclaim !== undefined && isOwed(state, keyOf.claim(claim)),
       hasPreempted: owed.includes(claim) || reclaimed.get(claim) !== undefined,
       isGpuFirst: Number(isFirst),
@@ -362,6 +364,13 @@ export function ranksAsGuaranteed(
   if (!state.tables.role.get(team)?.quota) return false;
   const spare = state.allocation.roleUse().bySpareWork(team);
   return isWithinGuarantee(state, claim, addQuantities(promised, scaleQuantities(spare, -1)));
+}
+
+/** Outside that tier, a claim would lose its victims' room to a less urgent sibling inside it. */
+function isInGuaranteeTier(state: MasterState, claim: ClaimRow): boolean {
+  return (
+    ranksAsGuaranteed(state, claim) || replacesSibling(state, claim, { promised: {}, others: [] })
+  );
 }
 
 /** Whether the claims are of different roles of one team, and `b` has no higher priority. */
