@@ -243,6 +243,8 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 118002, bug: "the judge left a person no time to catch up after a late gang" },
     { seed: 118079, bug: "the judge counted on CPUs that were held for a claim for GPUs" },
     { seed: 119241, bug: "a subrole that could replace a sibling passed its own preemptor" },
+    { seed: 119760, bug: "the judge counted unreachable instances beside their replacements" },
+    { seed: 120169, bug: "a claim passed its own team's holds or another team's, but not both" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },

@@ -97,6 +97,12 @@ export function* judgeServices(moments: Moments) {
       const scales = after.all("scale", work).filter((it) => it.at >= since);
       const had = Math.min(
         before.tasksOf(work).length,
+        // An instance on such an agent and its replacement count as one.
+        Math.max(
+          new Moment(history, since - 0.001).tasksOf(work).length,
+          before.tasksOf(work).filter((it) => cuts.every(({ machine }) => machine !== it.machine))
+            .length,
+        ),
         before.wanted(work),
         ...scales.map((it) => it.instances),
       );

@@ -51,6 +51,9 @@ export function bestProposal(
   const gain = gainOf(best.proposal);
   const stuck = gain < mostOf(claim) ? stuckBefore(turn, claim) : new Set<string>();
   best = passing(stuck, gainingOver(gain)) ?? best;
+  // Its team's claim and another team's may both hold where its victims run.
+  if (gainOf(best.proposal) === 0 && stuck.size > 0 && swapped.size > 0)
+    best = passing(new Set([...stuck, ...swapped]), gainingOver(0)) ?? best;
   if (gainOf(best.proposal) === 0)
     best =
       passing(stuck, () => evictionFor(turn, claim, entitlement)) ??
