@@ -171,7 +171,7 @@ function gainsFirst(
   return rescoredBeyond(openings, gains, () => UNKNOWN_SCORE + LAST_RESORT);
 }
 
-/** A gang that catches up prefers the leader's room too, but never gives up a known start for it. */
+/** A gang that catches up prefers the leader's room too, unless that costs it a known start. */
 function gangOpenings(turn: Turn, fitter: Fitter, agent: AgentRow, plain: Opening[]): Opening[] {
   if (!fitter.claim.together || plain.at(-1)?.readyMs !== UNKNOWN) return plain;
   const ranked = leaderFirst(turn, fitter, agent, { plain, staying: [] });

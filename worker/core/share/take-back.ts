@@ -39,8 +39,8 @@ export function takenBackBy(state: MasterState, claim: ClaimRow): (role: string)
 }
 
 /**
- * Whether the client is below its fair share of what it claims, whatever its dominant share. It must
- * then keep its claim after a launch, because `wouldTakeBack` protects only claims.
+ * Whether the client is below its fair share of what it claims, whatever its dominant share. It
+ * must then keep its claim after a launch, because `wouldTakeBack` protects only claims.
  */
 export function mayTakeBack(state: MasterState, { frameworkId, role }: Client): boolean {
   if (!isOn(state)) return false;
