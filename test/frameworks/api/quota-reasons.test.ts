@@ -1,5 +1,6 @@
 /** Every view of work that a quota keeps waiting names the quota, the numbers and a next step. */
 import { expect, onTestFinished, test, vi } from "vitest";
+import { quotaLine } from "../../../worker/core/records/quota-reason.ts";
 import { app, openShell } from "./shell.ts";
 
 const LISTS = ["runs queue", "claim list", "status"];
@@ -158,4 +159,12 @@ test.each([{}, { gang: {} }])("a hidden parent role's limit has no figures: %j",
   const text = await shell.rimrock(`why ${id}`, token);
   expect(text).toContain("quota limit of the role 'eng'");
   expect(text).not.toContain("limit of 12");
+});
+
+test("a guarantee that is already met is not blamed", () => {
+  const amounts = { wanted: 8_000, taken: 12_000, total: 16_000, kept: { amount: 0, largest: [] } };
+  const cause = { type: "QUOTA_HEADROOM", role: "lab", kind: "cpus", ...amounts };
+  expect(quotaLine(cause, { role: "lab", seesRole: () => true })).toBe(
+    "Needs 8 cpus, but services and earlier work leave too little; wait, or add agents.",
+  );
 });

@@ -22,6 +22,8 @@ export function quotaLine(
   const { role, kind, wanted } = cause;
   const needs = `Needs ${formatResource(kind, wanted / 1_000)}`;
   if (cause.type !== "QUOTA_LIMIT") {
+    if (cause.kept.amount === 0)
+      return `${needs}, but services and earlier work leave too little; wait, or add agents.`;
     const keeper = cause.kept.largest.find((it) => reader.seesRole(it.role));
     const whom = keeper ? teamName(keeper.role) : "other teams";
     return `${needs}, but too much is guaranteed to ${whom}; lower that guarantee, or add agents.`;
