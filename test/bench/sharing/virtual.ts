@@ -4,6 +4,9 @@ import { type ScriptedCluster, startCluster } from "../../frameworks/support/clu
 import type { TestTask } from "../../frameworks/support/task.ts";
 import { gpusOfAgent, hasPolicyOptions, POLICY_WITH_OPTIONS } from "../sharing-features.ts";
 
+/** Ids and past use depend on the time, so a run can be repeated only from a fixed start. */
+const START_MS = Date.UTC(2026, 0, 1);
+
 export interface Started {
   readonly task: TestTask;
   readonly cpus: number;
@@ -20,7 +23,7 @@ export class VirtualCluster {
     const specs = Array.from({ length: agents }, (_, index) => ({
       resources: gpusOfAgent(index) > 0 ? `${resources};gpus:${gpusOfAgent(index)}` : resources,
     }));
-    const site = new VirtualCluster(await startCluster({ agents: specs }));
+    const site = new VirtualCluster(await startCluster({ agents: specs, nowMs: START_MS }));
     if (hasPolicyOptions) await site.send("PUT", "/policy", POLICY_WITH_OPTIONS);
     return site;
   }
@@ -47,6 +50,8 @@ export class VirtualCluster {
   }
 
   async send(method: string, path: string, body?: unknown) {
+    // A request is signed on another thread, so it would race with the actions that are due.
+    await this.cluster.settle();
     const { status, text, json } = await this.cluster.request(method, path, body);
     if (status >= 300) throw new Error(`${method} ${path} gets ${status}: ${text}`);
     return json;
