@@ -165,18 +165,16 @@ function noteLaunch(
 ): void {
   batch.unused.delete(pending.id);
   claims.demand.countLaunch(pending);
-  // The master may still be freeing room for the rest of a claim that it has delivered.
-  if (!batch.deliveries.has(pending.id) && !shortRoles.has(pending.needs.role))
-    claims.launched(pending, batch.nowMs);
+  if (!shortRoles.has(pending.needs.role)) claims.launched(pending, batch.nowMs);
 }
 
-/** A queue that moves must still claim in these roles, or others keep what the role is due. */
-function shortRolesIn({ offers }: OpenBatch): ReadonlySet<string | undefined> {
-  return new Set(
-    offers.flatMap(({ rimrock_terms: terms, allocation_info }) =>
-      terms?.guarantee_lent || terms?.below_share ? allocation_info?.role : [],
-    ),
-  );
+/**
+ * A queue that moves must still claim in these roles, or others keep what the role is due. After a
+ * delivery, the master may still be freeing room for other work that the claim stood for.
+ */
+function shortRolesIn({ offers, deliveries }: OpenBatch): ReadonlySet<string | undefined> {
+  const short = offers.filter(({ rimrock_terms: it }) => it?.guarantee_lent || it?.below_share);
+  return new Set([short, ...deliveries.values()].flat().map((it) => it.allocation_info?.role));
 }
 
 /** Work of one size can use the same offers of the batch. */
