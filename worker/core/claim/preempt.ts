@@ -6,6 +6,7 @@
  * is told before the claim's holds are known to need the victim.
  */
 
+import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import { containsQuantities, quantityOf, subtractQuantities } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
@@ -27,7 +28,7 @@ import type { ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
 import { preemptorOf } from "../state/index.ts";
 import type { ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { keyOf } from "../state/tables.ts";
+import { clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { reviewBelowShare } from "./below-share.ts";
 import { lastEndOf } from "./blockers.ts";
@@ -206,10 +207,12 @@ export function isKeptOffered({ index, tables }: MasterState, key: string): bool
 function awaitsOwnTeam({ tables, index, allocation }: MasterState, claim: ClaimRow): boolean {
   // Each claim may ask for all that a person's limit leaves, and `similar` includes colleagues.
   const isOfPerson = (it: ClaimRow): boolean =>
-    it.role === claim.role &&
+    clientKey(it) === clientKey(claim) &&
     (Boolean(it.similar || claim.similar) ||
       (it.author === claim.author && it.user === claim.user));
-  const isLimited = tables.role.get(claim.role)?.personLimit !== undefined;
+  const isLimited =
+    tables.role.get(claim.role)?.personLimit !== undefined &&
+    builtInOfPrincipal(tables.framework.get(claim.frameworkId)?.principal) === "runs";
   if (!isLimited && !allocation.hasQuota() && tables.belowDue.size === 0) return false;
   return tables.plan.rows().some((plan) => {
     if (plan.offered === 0 && !isLimited) return false;
