@@ -63,6 +63,35 @@ interface Option<U> {
 }
 
 export function chooseVictims<U extends Unit>(shortage: Shortage<U>): Choice<U> | undefined {
+  const cheapest = chooseGreedily(shortage);
+  const isBounded = shortage.spare.size + shortage.excess.size > 0;
+  if (cheapest || shortage.count === 1 || !isBounded) return cheapest;
+  // What one instance leaves of its victims' room may be lost on a small agent, and use up a bound.
+  const largest = largestAgents(shortage);
+  return largest && chooseGreedily({ ...shortage, units: largest });
+}
+
+/** The units of the fewest agents that can take all instances. Undefined if that rules out none. */
+function largestAgents<U extends Unit>(shortage: Shortage<U>): readonly U[] | undefined {
+  const unbounded = { ...shortage, spare: new Map(), excess: new Map() };
+  const [before, after] = [new Draft(unbounded), new Draft(unbounded)];
+  for (const unit of shortage.units) after.add(unit);
+  const gainOn = (agent: string): number => after.fitsOn(agent) - before.fitsOn(agent);
+  const agents = new Set<string>();
+  let missing = before.missing();
+  for (const agent of [...shortage.room.keys()].sort((a, b) => gainOn(b) - gainOn(a))) {
+    if (missing <= 0) break;
+    agents.add(agent);
+    missing -= gainOn(agent);
+  }
+  const units = shortage.units.filter(({ frees }) =>
+    [...frees.keys()].some((it) => agents.has(it)),
+  );
+  const sharesAgents = agents.size < before.missing();
+  return missing <= 0 && sharesAgents && units.length < shortage.units.length ? units : undefined;
+}
+
+function chooseGreedily<U extends Unit>(shortage: Shortage<U>): Choice<U> | undefined {
   const draft = new Draft(shortage);
   const unitsOn = new Map<string, U[]>();
   for (const unit of shortage.units.toSorted(inOrderOfLoss)) {
