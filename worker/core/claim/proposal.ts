@@ -13,7 +13,7 @@ import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { Entitlement, spareUnits } from "./candidates.ts";
 import { choose, countToFree } from "./choice.ts";
-import { stuckBefore } from "./entitled.ts";
+import { startsLate, stuckBefore } from "./entitled.ts";
 import { bestOf, countOf, Fitter } from "./openings.ts";
 import { reclaimingOf } from "./queue.ts";
 import { admitsCount } from "./quota.ts";
@@ -93,15 +93,17 @@ function reclaimingElsewhere(turn: Turn, claim: ClaimRow): Proposal | undefined 
  * no safer than its role's other work.
  */
 function evictionFor(
-  { state, nowMs }: Turn,
+  turn: Turn,
   claim: ClaimRow,
   entitlement: Entitlement,
   team?: string,
 ): Proposal | undefined {
+  const { state, nowMs } = turn;
   const { claims, index, tables } = state;
   if (index.spareKeys.size === 0) return undefined;
   const [fitter, count] = [new Fitter(state, claim), countToFree(state, claim)];
-  if (count === 0 || claims.starts.get(fitter.key) !== undefined) return undefined;
+  const startsSoon = claims.starts.get(fitter.key) !== undefined && !startsLate(turn, claim);
+  if (count === 0 || startsSoon) return undefined;
   const isBeaten = (task: TaskRow): boolean =>
     isSpareWork(task) &&
     entitlement.noticeOf(task.role) !== undefined &&

@@ -10,11 +10,14 @@ import { topRole } from "../../resources/roles.ts";
 import { prng } from "../../std/prng.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import { couldUse } from "../allocator/rules.ts";
+import { unitOf } from "../facts/claim.ts";
 import { outranks } from "../facts/role.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { Client } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
+import { Entitlement } from "./candidates.ts";
+import { startsLate } from "./entitled.ts";
 import { Fitter } from "./openings.ts";
 import { areRelated, clientsAhead, isPrecedenceIdle } from "./precedence.ts";
 import { isWithinGuarantee } from "./queue.ts";
@@ -93,6 +96,11 @@ export class Rivals {
     const queue = [...claims.ranks.keys()];
     // An earlier holder may move to its room, and a third claim take the room that this leaves.
     if (queue.length > 2 && this.holdersBefore(claim).length > 0) return true;
+    if (
+      claims.mayPreempt &&
+      this.#mayBePassedForVictims(claim, queue.slice(queue.indexOf(key) + 1))
+    )
+      return true;
     const numberOf = (it: string): number => claims.precedences.get(it)?.number ?? Infinity;
     const isOfOther = (it: string): boolean =>
       clientKey(tables.claim.get(it) ?? claim) !== clientKey(claim);
@@ -104,6 +112,18 @@ export class Rivals {
       !isOfOther(it) && (tables.claim.get(it) ?? claim).position < claim.position;
     const later = isWithinGuarantee(this.#state, claim) ? [] : queue.slice(queue.indexOf(key) + 1);
     return queue.some(isOfOther) && later.some((it) => mayReturn(it) || isEarlierOwn(it));
+  }
+
+  /** Whether one of its team's later claims may yet preempt, and pass it (`stuckBefore`). */
+  #mayBePassedForVictims(claim: ClaimRow, later: readonly string[]): boolean {
+    const state = this.#state;
+    const mayPreempt = (it: ClaimRow): boolean =>
+      topRole(it.role) === topRole(claim.role) &&
+      new Entitlement(state, { ...it, count: unitOf(it) }).hasTargets();
+    return (
+      startsLate({ state, nowMs: this.#nowMs }, claim) &&
+      later.flatMap((key) => state.tables.claim.get(key) ?? []).some(mayPreempt)
+    );
   }
 
   /**
