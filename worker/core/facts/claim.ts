@@ -3,7 +3,7 @@
 import { addQuantities, quantitiesOf, scaleQuantities } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import type { ClaimRow, HoldRow, Preemption } from "../state/claim-rows.ts";
-import type { TaskRow } from "../state/rows.ts";
+import type { Client, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
 import { countedSizeOf } from "./gpus.ts";
@@ -91,6 +91,23 @@ export function collectedBeside(state: MasterState, key: string): Quantities {
     return isCatchingUp ? index.holdsOfClaim(otherKey).filter(hasBegun) : [];
   });
   return quantitiesOf(holds.flatMap((it) => state.allocation.counted(it).resources));
+}
+
+/** What the planner holds for these roles or is offering them, except for this claim. */
+export function arrivingBeside(
+  state: MasterState,
+  { frameworkId, id }: Partial<Pick<ClaimRow, "frameworkId" | "id">>,
+  isMeant: (role: string) => boolean,
+): Quantities {
+  const { allocation, tables } = state;
+  const isOther = (it: Client, claimId: string | undefined): boolean =>
+    isMeant(it.role) && (it.frameworkId !== frameworkId || claimId !== id);
+  const holds = tables.hold.rows().filter((it) => isOther(it, it.claimId) && hasBegun(it));
+  const offers = tables.offer
+    .rows()
+    .filter((it) => (it.delivery || it.contest) && isOther(it, it.delivery?.claimId))
+    .map((it) => ({ ...it, resources: it.contest?.likelyUse ?? it.resources }));
+  return quantitiesOf([...holds, ...offers].flatMap((it) => allocation.counted(it).resources));
 }
 
 export function personOf({ author, user }: ClaimRow | TaskRow): string {

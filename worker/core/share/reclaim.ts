@@ -13,7 +13,7 @@ import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
 import { addQuantities, quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import type { Change } from "../../std/table.ts";
-import { awaitedBeside, collectedBeside, isOwed } from "../facts/claim.ts";
+import { arrivingBeside, awaitedBeside, collectedBeside, isOwed } from "../facts/claim.ts";
 import { countedSizeOf, wantsGpus } from "../facts/gpus.ts";
 import { noticeOf } from "../facts/role.ts";
 import { type Holder, holdsResources } from "../facts/task.ts";
@@ -226,8 +226,12 @@ export class Reclaim {
     const kind = isForGpus ? "gpus" : dominant;
     const floor = keyOf(`floor of ${kind}`, top);
     if (!spare.has(floor)) {
+      // Between a task's end and its successor's launch, the role only seems to be further behind.
+      const isOwn = (role: string): boolean => isIn(this.#own[this.common], role);
+      const arriving = arrivingBeside(this.#state, this.#claim, isOwn);
       const least =
-        this.#ratioAfter(count, kind) * this.#fairShares.of(top, kind, this.#dividedAt).most;
+        this.#ratioAfter(count, kind, arriving) *
+        this.#fairShares.of(top, kind, this.#dividedAt).most;
       spare.set(floor, quantityOf(this.#stayingIn(top), kind) - Math.floor(least));
     }
     return { consumes, disrupts: new Map([[floor, quantityOf(unit.used, kind)]]) };
@@ -330,10 +334,11 @@ export class Reclaim {
    * The kind that is taken from the victim counts too, or the victim could take it back on the same
    * ground.
    */
-  #ratioAfter(count: number, taken: string): number {
+  #ratioAfter(count: number, taken: string, arriving: Quantities = {}): number {
     const own = this.#own.slice(0, this.common + 1);
     const ratios = [...this.#kinds, taken].map((kind) => {
-      const use = quantityOf(own.at(-1)?.use ?? {}, kind) + count * quantityOf(this.#size, kind);
+      const more = quantityOf(arriving, kind) + count * quantityOf(this.#size, kind);
+      const use = quantityOf(own.at(-1)?.use ?? {}, kind) + more;
       return use / Math.max(1, this.#fairShares.of(own, kind, this.#dividedAt).least);
     });
     return Math.min(1, Math.max(...ratios));
