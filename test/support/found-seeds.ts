@@ -61,6 +61,12 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 1708, bug: "after an import, a service started on an incomplete copy" },
   ],
   "test/simulator/mixed/mixed.slow.test.ts": [
+    { seed: 120433, bug: "a job waited for a run's notice, because of a limit for each person" },
+    { seed: 120537, bug: "a gang could not pass its team's claim that had a known, late start" },
+    { seed: 120816, bug: "the last of several runs had no claim when its victim ended" },
+    { seed: 121081, bug: "victims on a small agent used up what a gang was allowed to reclaim" },
+    { seed: 121901, bug: "the right to reclaim put a person ahead of a lagging colleague" },
+    { seed: 122010, bug: "a person's hold behind another team's never got precedence" },
     { seed: 83252, bug: "a person caught up with a colleague who led only in GPUs" },
     { seed: 9081, bug: "spare work took each CPU that a queue freed, and was evicted again" },
     { seed: 20017, bug: "a person's hold waited for the task that they had just started" },

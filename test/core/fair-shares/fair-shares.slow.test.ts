@@ -38,6 +38,10 @@ test.each([
   [21467, "a job whose task exceeds its share waits between its tasks"],
   [21472, "a service waits too, although it claims only after its instance has exited"],
   [21478, "a gang catches up on the agents of its own role's job"],
+  [22599, "a team does not use one precedence for two large claims"],
+  [22968, "two frameworks of a role take turns, instead of taking another team's room"],
+  [22931, "a short gang collects room away from the agents of its predecessor"],
+  [22970, "a gang that follows its team does not take the next room of the client that it passes"],
 ])("seed %i: %s", (seed) => expectFair(generate(seed)));
 
 const SPARE_PAIRS = [
@@ -94,11 +98,11 @@ test.each(seeds(10))("the story of seed %i keeps the rules of sharing", (seed) =
   expectToPass(generateStory(seed)),
 );
 
-// In the first three, a person stayed below an equal part. In the others, preemption took several
+// In the first four, a person stayed below an equal part. In the others, preemption took several
 // notices, or too many or too few victims, or their room went to another claim.
 test.each([
-  80, 200, 270, 52, 82, 146, 169, 189, 26, 102, 172, 3139, 3162, 4127, 5282, 5366, 5582, 8177, 9107,
-  9197, 10072, 10367, 10852, 20252, 758869792,
+  80, 200, 270, 22070, 52, 82, 146, 169, 189, 26, 102, 172, 3139, 3162, 4127, 5282, 5366, 5582,
+  8177, 9107, 9197, 10072, 10367, 10852, 20252, 758869792,
 ])("the story of seed %i keeps them too", (seed) => expectToPass(generateStory(seed)));
 
 test.each(openSeeds())("the cluster or story of open seed $seed still fails", async (open) => {

@@ -4,6 +4,7 @@ import { EXAMPLES } from "./examples.ts";
 import { generate, THEMES } from "./generate.ts";
 import { judge } from "./judge.ts";
 import { play } from "./play.ts";
+import { ENDLESS } from "./scenario.ts";
 
 test.each(seeds(2))("a random mix of features keeps its promises (seed %i)", async (seed) => {
   const failures = judge(await play(generate(seed)));
@@ -64,6 +65,27 @@ test("a run preempts nothing for an earlier claim that waits for GPUs", async ()
   const { tasks } = await play({ seed: 1, machines, fleets: [], actions }, 120);
   expect(tasks.filter(({ name }) => name === "run2")).toHaveLength(1);
   expect(tasks.filter(({ state }) => state === "killed")).toHaveLength(1);
+});
+
+test("a team reclaims nothing in the moment between a task and its successor", async () => {
+  const queue = { kind: "run", role: "a", instances: ENDLESS, seconds: 100 };
+  const actions = [
+    { at: 0, type: "policy", policy: "drf", reclaimAfter: 30 },
+    { at: 0, type: "notice", role: "b", value: 30 },
+    ...[
+      { at: 5, name: "run0", kind: "run", role: "b", cpus: 3, instances: 3 },
+      { at: 10, name: "run1", ...queue, cpus: 3, user: "user0" },
+      { at: 15, name: "run2", ...queue, cpus: 1, user: "user1" },
+    ].map((it) => ({ type: "submit", ...it })),
+  ];
+  const machines = [{ name: "m0", cpus: 16 }];
+  const { tasks } = await play({ seed: 1, machines, fleets: [], actions }, 900);
+  expect(tasks.filter(({ state }) => state === "killed")).toEqual([]);
+});
+
+test("a person's room is offered whole, although another team holds a part of it", async () => {
+  const scenario = generate(130010, ["people", "reclaiming", "full", "gangs"]);
+  expect(judge(await play(scenario))).toEqual([]);
 });
 
 test.each(openSeeds())("open seed $seed still fails", async (open) => {

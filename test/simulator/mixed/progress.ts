@@ -19,6 +19,8 @@ import {
 export const STEP_SECONDS = 15;
 /** For claims, contests, backoffs and filters. */
 const SLACK_SECONDS = 75;
+/** Covers an agent's backoff between two attempts. */
+const RECONNECT_SECONDS = 30;
 const LOOP_ROUNDS = 4;
 /** Two generations of the tasks of a queue. */
 const CATCH_UP_SECONDS = 300;
@@ -86,8 +88,9 @@ export function* judgeServices(moments: Moments) {
     );
     const moves = (it) => ["drain", "death", "takeBack"].includes(it.type) && it.at + it.lasts > at;
     if (!after || after.actions.some(moves)) continue;
-    // An instance that was scaled away runs on while its agent is cut off.
-    const cuts = before.actions.filter((it) => it.machine && it.at + it.lasts > at);
+    // An instance that was scaled away runs on until its agent has reconnected.
+    const isAway = (it) => it.machine && it.at + it.lasts + RECONNECT_SECONDS > at;
+    const cuts = before.actions.filter(isAway);
     const since = Math.min(at, ...cuts.map((it) => it.at));
     for (const work of after.works.filter((it) => isService(it) && !isCrashing(it))) {
       if (work.kind === "daemon" || (after.notice(work) && !work.volume)) continue;

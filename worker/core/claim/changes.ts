@@ -25,7 +25,7 @@ import {
   retryPaused,
   updatePlan,
 } from "./plans.ts";
-import { endIdlePrecedence } from "./precedence.ts";
+import { endIdlePrecedence, restoreAhead } from "./precedence.ts";
 import { notePreemption } from "./preempt.ts";
 import { noteRecentUse } from "./recent-use.ts";
 
@@ -175,9 +175,12 @@ function taskChanged(turn: Turn, before?: TaskRow, after?: TaskRow): void {
   }
   if (before && (after?.state === "TASK_FINISHED" || after?.state === "TASK_FAILED"))
     noteRecentUse(turn, before);
-  if (now === 0) openContest(turn, row.agentId, { isFreed: true });
+  if (now === 0) {
+    restoreAhead(state, row);
+    openContest(turn, row.agentId, { isFreed: true });
+  }
   if (old === 0) {
-    loseContest(state, row);
+    loseContest(turn, row);
     endIdlePrecedence(state, row);
   }
   if (old === 0 || now === 0) reorderSoon(turn);

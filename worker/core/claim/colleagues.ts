@@ -4,7 +4,12 @@
  */
 
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
-import { addQuantities, quantitiesOf, scaleQuantities } from "../../resources/quantities.ts";
+import {
+  addQuantities,
+  containsQuantities,
+  quantitiesOf,
+  scaleQuantities,
+} from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { groupBy, groupsOf } from "../../std/groups.ts";
 import { hasBegun, personOf, unitOf } from "../facts/claim.ts";
@@ -12,9 +17,10 @@ import { wantsGpus } from "../facts/gpus.ts";
 import { dominantShare } from "../facts/role.ts";
 import { type Holder, holdsResources } from "../facts/task.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
-import type { TaskRow } from "../state/rows.ts";
+import type { AgentRow, OfferRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
+import { Fitter } from "./openings.ts";
 import { CLIENT_CLAIMS_MAX } from "./queue.ts";
 import { HOLDING_MAX } from "./slots.ts";
 
@@ -94,6 +100,25 @@ export class Colleagues {
     })).reduce((a, b) => (b.share > a.share ? b : a));
     return { leader: person, with: (extra) => share - shareOf(addQuantities(own, extra)) };
   }
+}
+
+/**
+ * Whether the claim has been offered a part of the agent's room, while a colleague waits. It must
+ * not hold the rest, because the colleague's turn may have come, with a task that needs both parts.
+ */
+export function wouldSplitRoom(state: MasterState, claim: ClaimRow, agent: AgentRow): boolean {
+  const { index } = state;
+  const isDelivery = ({ frameworkId, delivery }: OfferRow): boolean =>
+    frameworkId === claim.frameworkId && delivery?.claimId === claim.id;
+  const isLargerColleague = (it: ClaimRow): boolean =>
+    it.role === claim.role &&
+    personOf(it) !== personOf(claim) &&
+    !containsQuantities(claim.resources, it.resources) &&
+    new Fitter(state, it).capacityOf(agent) > 0;
+  return (
+    index.offersOfAgent(agent.id).some(isDelivery) &&
+    index.claimsOfFramework(claim.frameworkId).some(isLargerColleague)
+  );
 }
 
 /** Call it when a task begins to hold resources. */

@@ -22,9 +22,15 @@ import type { MasterState } from "../state/state.ts";
 import { claimKey, clientKey } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { gpuClaimants, isGpuFirst } from "./gpus.ts";
-import { holdsInOrder } from "./openings.ts";
+import { Fitter, holdsInOrder } from "./openings.ts";
 import type { Outbox } from "./outbox.ts";
-import { clientsAhead, followWinner, ORDER_WORK, winPrecedence } from "./precedence.ts";
+import {
+  clientsAhead,
+  followWinner,
+  ORDER_WORK,
+  spendPrecedence,
+  winPrecedence,
+} from "./precedence.ts";
 import { isFull } from "./standing.ts";
 
 /** No offer is made later than this in a contest, however many clients are left to ask. */
@@ -69,13 +75,15 @@ export function isAtStake({ claims }: MasterState, hold: HoldRow): boolean {
 }
 
 /** A task has started on the agent, so the holds there have not won what was freed. */
-export function loseContest(state: MasterState, task: TaskRow): void {
+export function loseContest(turn: Turn, task: TaskRow): void {
+  const { state } = turn;
   const { contests } = state.claims;
   const contest = contests.get(task.agentId);
   if (contest?.isFreed) contests.set(task.agentId, { ...contest, isFreed: false });
   if (!contest?.asked.includes(clientKey(task))) return;
   const losers = state.index.holdsOfAgent(task.agentId).filter((it) => isAtStake(state, it));
-  followWinner(state, task, losers);
+  for (const hold of losers) spendPrecedence(state, task, hold);
+  followWinner(turn, task, losers);
 }
 
 /** Asks the next client, or ends the contest if none is left. */
@@ -177,8 +185,11 @@ function askNext(
   for (const { client, holds } of rivals.values()) {
     const framework = tables.framework.get(client.frameworkId);
     if (framework?.connection.state !== "CONNECTED" || isUnresponsive(turn, client)) continue;
-    const held = holds.reduce((sum, { resources }) => add(sum, resources), NO_RESOURCES);
-    const room = add(held, notShared(state.allocation.free(agent) ?? []));
+    const free = notShared(state.allocation.free(agent) ?? []);
+    if (holds.length > 0)
+      holds.push(...completedBy(state, client, agent.id, add(sumOf(holds), free)));
+    const held = sumOf(holds);
+    const room = add(held, free);
     if (isEmpty(likelyUse(agent, room))) continue;
     claims.work -= CLIENT_WORK;
     // Quota must see the held resources as free, too.
@@ -198,6 +209,30 @@ function askNext(
     return true;
   }
   return false;
+}
+
+/**
+ * The client's own hold for a person who is catching up, if `room` would complete it. Without that
+ * hold's part, the offer would fit only the colleagues' smaller tasks.
+ */
+function completedBy(
+  state: MasterState,
+  client: Client,
+  agentId: AgentId,
+  room: Resources,
+): readonly HoldRow[] {
+  const completed = state.index.holdsOfAgent(agentId).filter((hold) => {
+    const key = claimKey(hold.frameworkId, hold.claimId);
+    const claim = clientKey(hold) === clientKey(client) ? state.tables.claim.get(key) : undefined;
+    if (!claim || claim.together || !state.tables.plan.get(key)?.catchUp?.leader) return false;
+    const fitter = new Fitter(state, claim);
+    return fitter.instancesHeld(hold) === 0 && fitter.instancesIn(add(hold.resources, room)) > 0;
+  });
+  return completed.slice(0, 1);
+}
+
+function sumOf(holds: readonly HoldRow[]): Resources {
+  return holds.reduce((sum, { resources }) => add(sum, resources), NO_RESOURCES);
 }
 
 function noteAsked(turn: Turn, agentId: AgentId, client: Client): void {

@@ -153,11 +153,7 @@ function gainsFirst(
   const { state, nowMs } = turn;
   const tasks = state.index.tasksOfAgent(agent.id).filter(holdsResources);
   const isOwn = isSameSizeAs(fitter.claim);
-  // The next hold is placed while the last delivery has yet to become a task.
-  const delivered = state.index
-    .offersOfAgent(agent.id)
-    .filter((it) => it.delivery && claimKey(it.frameworkId, it.delivery.claimId) === fitter.key)
-    .map(({ resources }) => ({ resources: resources.filter((it) => !isPorts(it)) }));
+  const delivered = deliveredOn(state, fitter, agent);
   const own = [...tasks.filter(isOwn), ...delivered];
   const oldMs = nowMs - LONG_TASK_FACTOR * (state.claims.meanLengthMs ?? Infinity);
   const long = tasks.filter(
@@ -171,13 +167,34 @@ function gainsFirst(
   return rescoredBeyond(openings, gains, () => UNKNOWN_SCORE + LAST_RESORT);
 }
 
-/** A gang that catches up prefers the leader's room too, unless that costs it a known start. */
+/** The next hold is placed while the last delivery has yet to become a task. */
+function deliveredOn(
+  { index }: MasterState,
+  { key }: Fitter,
+  agent: AgentRow,
+): Pick<TaskRow, "resources">[] {
+  return index
+    .offersOfAgent(agent.id)
+    .filter((it) => it.delivery && claimKey(it.frameworkId, it.delivery.claimId) === key)
+    .map(({ resources }) => ({ resources: resources.filter((it) => !isPorts(it)) }));
+}
+
+/** A gang that catches up prefers what `gainsFirst` does, unless that costs it a known start. */
 function gangOpenings(turn: Turn, fitter: Fitter, agent: AgentRow, plain: Opening[]): Opening[] {
-  if (!fitter.claim.together || plain.at(-1)?.readyMs !== UNKNOWN) return plain;
+  const [{ state }, { claim }] = [turn, fitter];
+  if (!claim.together || plain.at(-1)?.readyMs !== UNKNOWN) return plain;
+  // The end of its predecessor's member would fill the hold, and free what that had collected.
+  const isNoGain =
+    mostOf(claim) >= 2 * claim.count &&
+    (state.index.tasksOfAgent(agent.id).some(isSameSizeAs(claim)) ||
+      deliveredOn(state, fitter, agent).length > 0) &&
+    state.allocation.isBelowShare(claim);
   const ranked = leaderFirst(turn, fitter, agent, { plain, staying: [] });
   return [
     ...plain.filter(({ readyMs }) => readyMs !== UNKNOWN),
-    ...ranked.filter(({ readyMs }) => readyMs === UNKNOWN),
+    ...rescoredBeyond(ranked, isNoGain ? 0 : Infinity, penalized).filter(
+      ({ readyMs }) => readyMs === UNKNOWN,
+    ),
   ];
 }
 

@@ -2,8 +2,8 @@
  * Which clients go before a claim (docs/internals/claims.md).
  *
  * Until a claim has precedence, that is every client that the policy puts ahead of it. From then on
- * it is only those that have been ahead of it ever since. That set can only shrink, so a claim
- * completes even though the tasks that make room for it lower their roles' shares.
+ * it is only those that have been ahead of it ever since. Once it has collected something, that
+ * set can only shrink. So it completes, although each task that ends lowers its role's share.
  */
 
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
@@ -19,21 +19,21 @@ import { topRole } from "../../resources/roles.ts";
 import { type Prng, prng } from "../../std/prng.ts";
 import type { OrderTerms, Shift } from "../allocator/use-order.ts";
 import { askedOf, hasBegun, mostOf, personOf, unitOf } from "../facts/claim.ts";
-import { outranks } from "../facts/role.ts";
+import { dominantShare, outranks } from "../facts/role.ts";
 import { holdsResources } from "../facts/task.ts";
 import { takenBackBy, takersOf } from "../share/take-back.ts";
 import type { Precedence } from "../state/claim-agenda.ts";
-import type { ClaimRow } from "../state/claim-rows.ts";
+import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { Client, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { clientKey, keyOf } from "../state/tables.ts";
+import { claimKey, clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { endMsOf, NEVER } from "./blockers.ts";
 import { Colleagues } from "./colleagues.ts";
 import { gpuClaimants, isGpuFirst, mayWantGpus, orderFor } from "./gpus.ts";
 import { REVIEW_INTERVAL_MS, STALL_MS, updatePlan } from "./plans.ts";
 import { isWithinGuarantee } from "./queue.ts";
-import { recentShifts } from "./recent-use.ts";
+import { recentShifts, takesTurns } from "./recent-use.ts";
 import { runsSameSize } from "./same-size.ts";
 import { contendersOf, HOLDING_MAX } from "./slots.ts";
 
@@ -162,6 +162,7 @@ export function reviewPrecedence(turn: Turn, claim: ClaimRow): void {
   // A claim that has won precedence becomes the first of its size when its client's last task ends.
   if (precedence?.isFirstOfSize === false)
     if (precedence.ahead.size === 0 || runsSameSize(state, claim)) return;
+  if (precedence === undefined && takesTurns(state, claim)) return;
   if (!(precedence && hasKnownStart(turn, claim)) && runsSameSize(state, claim)) {
     // It may have launched on an ordinary offer since, which used up its precedence.
     state.claims.precedences.delete(key);
@@ -171,6 +172,7 @@ export function reviewPrecedence(turn: Turn, claim: ClaimRow): void {
     setPrecedence(state, key, aheadOf(state, claim, { random, shifts }), {
       isFirstOfSize: true,
       isFirm: precedence?.isFirm === true,
+      followedPast: precedence?.followedPast,
     });
   }
 }
@@ -239,7 +241,7 @@ export function promoteOverdue({ state, nowMs, random }: Turn): void {
     if (nowMs < waitsSinceMs + patienceMs || resumesMs !== undefined) continue;
     if (
       precedence
-        ? precedence.isFirm && precedence.ahead.size === 0
+        ? precedence.isFirm && precedence.ahead.size === 0 && !precedence.followedPast
         : claims.precedences.size >= PRECEDENCES_MAX
     )
       continue;
@@ -258,7 +260,7 @@ function setPrecedence(
   { claims }: MasterState,
   key: string,
   clients: readonly Client[],
-  terms: Pick<Precedence, "isFirstOfSize" | "isFirm" | "reclaimsAt">,
+  terms: Pick<Precedence, "isFirstOfSize" | "isFirm" | "reclaimsAt" | "followedPast">,
 ): void {
   claims.work -= ORDER_WORK * clients.length;
   const number = claims.precedences.get(key)?.number ?? ++claims.lastPrecedenceNumber;
@@ -282,7 +284,8 @@ export function endIdlePrecedence(state: MasterState, launcher: Client): void {
  * all that the team wins would go to the smaller tasks. Those are the claim of a colleague who is
  * catching up with its owner, and another client's first of its size that has passed its client.
  */
-export function followWinner(state: MasterState, task: TaskRow, losers: readonly Client[]): void {
+export function followWinner(turn: Turn, task: TaskRow, losers: readonly Client[]): void {
+  const { state } = turn;
   const { claims, tables } = state;
   const colleagues = new Colleagues(state);
   const lagsBehind = (claim: ClaimRow): boolean => {
@@ -291,6 +294,14 @@ export function followWinner(state: MasterState, task: TaskRow, losers: readonly
     const lag = colleagues.lagOf(claim);
     return lag.leader === personOf(task) && lag.with(timesOf(claim, 2 * unitOf(claim))) >= 0;
   };
+  // Behind another team's hold, a claim wins no contest, and so would never get precedence.
+  const isOfOtherTeam = ({ role }: Client): boolean => topRole(role) !== topRole(task.role);
+  for (const hold of losers.some(isOfOtherTeam) ? state.index.holdsOfAgent(task.agentId) : []) {
+    const key = claimKey(hold.frameworkId, hold.claimId);
+    const claim = claims.precedences.has(key) ? undefined : tables.claim.get(key);
+    if (claim && clientKey(claim) === clientKey(task) && lagsBehind(claim))
+      winPrecedence(turn, claim, task.agentId);
+  }
   for (const [key, precedence] of claims.precedences) {
     const claim = tables.claim.get(key);
     if (claim === undefined || topRole(claim.role) !== topRole(task.role)) continue;
@@ -301,12 +312,46 @@ export function followWinner(state: MasterState, task: TaskRow, losers: readonly
       : lagsBehind(claim);
     if (!follows) continue;
     const ahead = new Set([...precedence.ahead].filter((it) => !passed.includes(it)));
+    const followedPast = passed
+      .filter((it) => precedence.ahead.has(it))
+      .concat(precedence.followedPast ?? []);
     claims.precedences.set(key, {
       ...precedence,
       ahead,
       isFirm: precedence.isFirm || areRelated(claim, task),
+      ...(areRelated(claim, task) && { followedPast: [...new Set(followedPast)] }),
     });
   }
+}
+
+/**
+ * Call it when a task has ended. A claim that has followed its team's winner past the task's client
+ * must begin with that winner's room, or its team would get the room of both.
+ */
+export function restoreAhead({ claims, index }: MasterState, task: TaskRow): void {
+  for (const { frameworkId, claimId } of index.holdsOfAgent(task.agentId)) {
+    const key = claimKey(frameworkId, claimId);
+    const precedence = claims.precedences.get(key);
+    if (!precedence?.followedPast?.includes(clientKey(task))) continue;
+    // A known start may have been shown.
+    if (claims.starts.get(key) !== undefined || index.holdsOfClaim(key).some(hasBegun)) continue;
+    const ahead = new Set(precedence.ahead).add(clientKey(task));
+    claims.precedences.set(key, { ...precedence, ahead });
+    claims.queueChanged();
+  }
+}
+
+/**
+ * The task has won the hold's room. If it is of the same team and as large as the hold's claim,
+ * that claim loses its precedence, with which it would take as much from the other teams again.
+ */
+export function spendPrecedence(state: MasterState, task: TaskRow, lost: HoldRow): void {
+  const key = claimKey(lost.frameworkId, lost.claimId);
+  const claim = state.tables.claim.get(key);
+  if (claim === undefined || !areRelated(claim, task)) return;
+  const shareOf = (use: Quantities): number => dominantShare(use, state.allocation.total).share;
+  if (shareOf(quantitiesOf(task.resources)) >= shareOf(timesOf(claim, unitOf(claim))))
+    state.claims.precedences.delete(key);
 }
 
 /** Whether they are different clients within one top-level role. */
@@ -348,6 +393,9 @@ function lossesFor(state: MasterState, claim: ClaimRow, agentId: AgentId | undef
   const leader = state.tables.plan.get(keyOf.claim(claim))?.catchUp?.leader;
   const leaderFirst = (a: TaskRow, b: TaskRow): number =>
     Number(clientKey(b) === leader) - Number(clientKey(a) === leader);
+  const isOwn = takesTurns(state, claim)
+    ? (task: TaskRow) => task.role === claim.role
+    : (task: TaskRow) => clientKey(task) === clientKey(claim);
   return holds.flatMap((hold) => {
     const wanted = timesOf(claim, claim.together ? hold.instances : 1);
     const kept = state.index
@@ -360,7 +408,7 @@ function lossesFor(state: MasterState, claim: ClaimRow, agentId: AgentId | undef
       if (containsQuantities(room, wanted)) break;
       const mayEnd = holdsResources(task) && endMsOf(state, task) !== NEVER;
       // The claim's own client gains nothing from its own tasks.
-      if (!mayEnd || clientKey(task) === clientKey(claim)) continue;
+      if (!mayEnd || isOwn(task)) continue;
       const freed = quantitiesOf(task.resources);
       room = addQuantities(room, freed);
       shifts.push({ client: task, thousandths: scaleQuantities(freed, factor) });

@@ -15,7 +15,7 @@ import { groupsOf } from "../../std/groups.ts";
 import { prng } from "../../std/prng.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import type { UseOrder } from "../allocator/use-order.ts";
-import { hasBegun, isOwed, unitOf } from "../facts/claim.ts";
+import { hasBegun, isOwed, personOf, unitOf } from "../facts/claim.ts";
 import { wantsGpus } from "../facts/gpus.ts";
 import { noticeOf, outranks, partingDepth, prioritiesOf } from "../facts/role.ts";
 import { isOrdinary } from "../offer/offer.ts";
@@ -112,6 +112,7 @@ export function queueOf(state: MasterState, preemptor?: string): readonly ClaimR
   const reclaimed = new Map(
     Array.from(claims.precedences, ([key, it]) => [tables.claim.get(key), it.reclaimsAt]),
   );
+  const isOfLeader = leaderTest(plans);
   const entries = firstClaims(state, plans).map((claim): Entry => {
     const client = clientOf(claim);
     const { declines = 0, resumesMs } = plans.get(claim) ?? {};
@@ -126,6 +127,8 @@ export function queueOf(state: MasterState, preemptor?: string): readonly ClaimR
     const promised = siblings.map((it) => wanted.get(it) ?? {}).reduce(addQuantities, {});
     const urgent = siblings.filter((it) => outranks(state, it.role, claim.role));
     const reclaim = reclaimingOf(state, claim);
+    const waits = reclaim && !owed.includes(claim) && isOfLeader(claim);
+    const reclaimsAt = (waits ? undefined : reclaim?.common) ?? reclaimed.get(claim) ?? Infinity;
     const position = claims.positions.get(isFirst ? GPUS + client : client) ?? LAST - 1;
     return {
       claim,
@@ -138,8 +141,7 @@ export function queueOf(state: MasterState, preemptor?: string): readonly ClaimR
       ),
       path: claim.role.split("/"),
       priorities: prioritiesOf(state, claim.role),
-      reclaimsAt:
-        urgent.length > 0 ? Infinity : (reclaim?.common ?? reclaimed.get(claim) ?? Infinity),
+      reclaimsAt: urgent.length > 0 ? Infinity : reclaimsAt,
       isOwedShare: reclaim !== undefined && isOwed(state, keyOf.claim(claim)),
       hasPreempted: owed.includes(claim) || reclaimed.get(claim) !== undefined,
       isGpuFirst: Number(isFirst),
@@ -149,6 +151,21 @@ export function queueOf(state: MasterState, preemptor?: string): readonly ClaimR
     };
   });
   return withPrecedence(state, inOrder(entries, 0));
+}
+
+/**
+ * Finds the claims of people with whom a colleague is catching up. Put first by its right to
+ * reclaim, a small claim would take each CPU that the colleague's larger one collects.
+ */
+function leaderTest(
+  plans: ReadonlyMap<ClaimRow | undefined, PlanRow>,
+): (claim: ClaimRow) => boolean {
+  const leaders = new Set<string>();
+  // Other obstacles follow from the order, which therefore must not depend on them.
+  for (const [claim, { catchUp, obstacle }] of plans)
+    if (claim && catchUp?.leader && !(obstacle && isFinal(obstacle)))
+      leaders.add(`${clientOf(claim)} ${catchUp.leader}`);
+  return (claim) => leaders.has(`${clientOf(claim)} ${personOf(claim)}`);
 }
 
 function withPrecedence({ claims, tables }: MasterState, queue: Entry[]): readonly ClaimRow[] {

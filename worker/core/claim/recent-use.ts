@@ -13,7 +13,7 @@ import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
-import { isSameSizeAs, usesSameAmount } from "./same-size.ts";
+import { isSameSizeAs, runsSameSize, usesSameAmount } from "./same-size.ts";
 
 /** If the whole task counted, the client would tie with those that still run one of its size. */
 const PART_MAX = 0.5;
@@ -82,6 +82,20 @@ export function recentShifts(state: MasterState): readonly Shift[] {
     });
   }
   return shifts;
+}
+
+/**
+ * Whether the claim follows a task of its own, while another framework in its role runs one of
+ * that size and waits for more. The two can take turns, instead of taking other teams' room.
+ */
+export function takesTurns(state: MasterState, claim: ClaimRow): boolean {
+  const { claims, tables } = state;
+  if (claims.recentUse.get(clientKey(claim))?.successor !== keyOf.claim(claim)) return false;
+  return [...claims.ranks.keys()].some((key) => {
+    const other = tables.claim.get(key);
+    if (other?.role !== claim.role || other.frameworkId === claim.frameworkId) return false;
+    return runsSameSize(state, { ...claim, frameworkId: other.frameworkId });
+  });
 }
 
 /** Undefined once the claim is gone, or its client runs as much again. */

@@ -26,6 +26,7 @@ import { reviewBelowShare } from "./below-share.ts";
 import { forgetFinished } from "./blockers.ts";
 import { reviewCatchUps } from "./catch-up.ts";
 import { noteChange } from "./changes.ts";
+import { wouldSplitRoom } from "./colleagues.ts";
 import { advanceContest, contestsMove } from "./contest.ts";
 import { deliver, rescindDelivery } from "./deliver.ts";
 import { evictFor, gainsByEvicting } from "./evict.ts";
@@ -409,7 +410,7 @@ class Planner {
       const holds = state.index.holdsOfAgent(agentId);
       for (const fitter of fitters) {
         const { claim } = fitter;
-        if (!fitter.mayHold(agent, turn.nowMs)) continue;
+        if (!fitter.mayHold(agent, turn.nowMs) || wouldSplitRoom(state, claim, agent)) continue;
         const own = holds.find(
           (it) => it.claimId === claim.id && it.frameworkId === claim.frameworkId,
         );

@@ -44,7 +44,8 @@ export function storePrecedence({ claims, tables }: MasterState): void {
     lastNumber = isCurrent ? stored.number : precedence.number;
     if (isCurrent) continue;
     claims.storedPrecedences.add(key);
-    tables.claim.put({ ...claim, turn: { ...precedence, ahead: [...precedence.ahead] } });
+    const { followedPast: _, ahead, ...terms } = precedence;
+    tables.claim.put({ ...claim, turn: { ...terms, ahead: [...ahead] } });
   }
 }
 

@@ -53,6 +53,8 @@ export interface Precedence {
   readonly isFirm: boolean;
   /** The claim stays in this tier of reclaiming, although its last victim's end ends that right. */
   readonly reclaimsAt?: number | undefined;
+  /** The keys of the clients that it has passed through a win of its team. Not stored. */
+  readonly followedPast?: readonly string[] | undefined;
   /** Ascends in the order in which claims got it. */
   readonly number: number;
 }
