@@ -244,3 +244,21 @@ test.each([
   market.claim("batch");
   expect(market.standing("lab").doubt).toBe(doubt);
 });
+
+test("a start is in doubt while a later claim of the team may preempt", () => {
+  const market = new Market(2, ["batch"]);
+  market.occupy([{ cpus: 4, limitSeconds: DAY }], [{ cpus: 4, limitSeconds: DAY }]);
+  market.say("suppress batch");
+  market.subscribe("lab");
+  const set_preemptible = { roles: [{ role: "batch", notice_seconds: 30 }] };
+  market.say(`own ${JSON.stringify({ type: "SET_PREEMPTIBLE", set_preemptible })}`);
+  const set_policy = { policy: "drf", reclaim_after_seconds: 60, min_run_time_seconds: 600 };
+  market.say(`own ${JSON.stringify({ type: "SET_POLICY", set_policy })}`);
+  const first = { ...GANG, id: "first", role: "lab", resources: { cpus: 3 } };
+  market.request("lab", { claims: [first] });
+  market.say("tick 90s");
+  expect(market.standing("lab").expectedStartMs).toBeDefined();
+  market.request("lab", { claims: [first, { id: "next", role: "lab", resources: { cpus: 1 } }] });
+  market.say("tick 90s");
+  expect(market.standing("lab").expectedStartMs).toBeUndefined();
+});

@@ -23,6 +23,7 @@ import type { AgentRow, ExecutorRow, TaskRow } from "../state/rows.ts";
 import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
+import type { Turn } from "../state/turn.ts";
 import { type Fitter, isSpareExecutor } from "./openings.ts";
 import { isWithinGuarantee, reclaimingOf } from "./queue.ts";
 
@@ -119,6 +120,19 @@ function promisedAhead(state: MasterState, claim: ClaimRow): Quantities {
     if (count > 0) sum = addQuantities(sum, Object.fromEntries(amounts));
   }
   return sum;
+}
+
+/** Whether the claim waits for time limits that end after any notice would. */
+export function startsLate(
+  { state, nowMs }: Pick<Turn, "state" | "nowMs">,
+  claim: ClaimRow,
+): boolean {
+  const key = keyOf.claim(claim);
+  const waitMs = (state.claims.starts.get(key) ?? 0) - nowMs;
+  if (waitMs <= 0 || state.index.hasVictims(key)) return false;
+  return [...state.allocation.roleUse().byRole()].every(
+    ([role, use]) => isEmptyQuantities(use) || waitMs > (noticeOf(state.tables.role, role) ?? 0),
+  );
 }
 
 /** The preemptible roles with a claim. Holds must not matter here, since they follow from this. */

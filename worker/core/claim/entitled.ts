@@ -3,16 +3,14 @@
  * would need a notice of its own, and a first claim without that right would block them all.
  */
 
-import { isEmptyQuantities } from "../../resources/quantities.ts";
 import { topRole } from "../../resources/roles.ts";
 import { groupsOf } from "../../std/groups.ts";
 import { hasBegun, unitOf } from "../facts/claim.ts";
-import { noticeOf } from "../facts/role.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
-import { Entitlement, preemptibleClaimants } from "./candidates.ts";
+import { Entitlement, preemptibleClaimants, startsLate } from "./candidates.ts";
 import { instancesOf } from "./place.ts";
 import { release, STALL_MS } from "./plans.ts";
 import { HOLDING_MAX, holdersOf } from "./slots.ts";
@@ -97,19 +95,6 @@ function isStuck({ state: { claims, index }, nowMs }: Turn, claim: ClaimRow): bo
   // Holds for more than its count would otherwise block every agent that has victims.
   const holdsForMore = instancesOf(index.holdsOfClaim(key)) > claim.count;
   return startMs === undefined || (holdsForMore && startMs > nowMs);
-}
-
-/** Whether the claim waits for time limits that end after any notice would. */
-export function startsLate(
-  { state, nowMs }: Pick<Turn, "state" | "nowMs">,
-  claim: ClaimRow,
-): boolean {
-  const key = keyOf.claim(claim);
-  const waitMs = (state.claims.starts.get(key) ?? 0) - nowMs;
-  if (waitMs <= 0 || state.index.hasVictims(key)) return false;
-  return [...state.allocation.roleUse().byRole()].every(
-    ([role, use]) => isEmptyQuantities(use) || waitMs > (noticeOf(state.tables.role, role) ?? 0),
-  );
 }
 
 /** Later claims take what a large one collects, so they must not pass it forever. */
