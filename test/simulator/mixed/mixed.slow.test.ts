@@ -67,6 +67,22 @@ test("a run preempts nothing for an earlier claim that waits for GPUs", async ()
   expect(tasks.filter(({ state }) => state === "killed")).toHaveLength(1);
 });
 
+test("a service evicts spare work while its team's run preempts on the same agent", async () => {
+  const actions = [
+    { at: 0, type: "priority", role: "b", value: 10 },
+    { at: 0, type: "notice", role: "a", value: 120 },
+    ...[
+      { at: 5, name: "run0", role: "a", instances: 2, usesNotice: true },
+      { at: 10, name: "run1", role: "a", spare: true },
+      { at: 20, name: "service2", kind: "service", role: "b", cpus: 2 },
+      { at: 130, name: "run3", role: "b" },
+    ].map((it) => ({ type: "submit", kind: "run", cpus: 1, instances: 1, ...it })),
+  ];
+  const machines = [{ name: "m0", cpus: 3 }];
+  const { tasks } = await play({ seed: 1, machines, fleets: [], actions }, 150);
+  expect(tasks.filter(({ name }) => name === "service2")).toHaveLength(1);
+});
+
 test("a team reclaims nothing in the moment between a task and its successor", async () => {
   const queue = { kind: "run", role: "a", instances: ENDLESS, seconds: 100 };
   const actions = [

@@ -69,7 +69,7 @@ export function evictFor(turn: Turn, claim: ClaimRow): void {
   // The claim may yet lose what it holds on an agent with a contest.
   const choices = blocked
     .filter(({ agentId }) => !claims.contests.has(agentId))
-    .map((hold) => chooseOn(state, fitter, hold))
+    .map((hold) => chooseOn(turn, fitter, hold))
     .filter(({ instances }) => instances > 0);
   if (choices.length === 0) return;
   // A gang needs quota for all its members, also for those that have room.
@@ -198,14 +198,14 @@ function withQuota(
 
 /** The youngest units that must go, so that the `instances` can start. */
 function chooseOn(
-  state: MasterState,
+  { state, nowMs }: Turn,
   fitter: Fitter,
   hold: HoldRow,
 ): { readonly instances: number; readonly victims: readonly Members[] } {
   const agent = defined(state.tables.agent.get(hold.agentId), "a hold has its agent");
   const instancesIn = (room: Resources): number =>
     fitter.instancesHeld({ ...hold, resources: common(hold.wanted, room) });
-  let room = fitter.paperOf(agent);
+  let room = fitter.paperOf(agent, nowMs);
   for (const { resources, yields } of fitter.occupantsOf(agent))
     if (!yields) room = without(room, resources);
   const instances = instancesIn(room);

@@ -21,7 +21,7 @@ import { bestOf, countOf, Fitter, LAST_RESORT, UNKNOWN_SCORE, without } from "./
 import { STALL_MS, updatePlan } from "./plans.ts";
 import { isPorts } from "./ports.ts";
 import { admitsCount, meteredOf, promisedBefore, quotaObstacle } from "./quota.ts";
-import { isSameSizeAs } from "./same-size.ts";
+import { isNoGainFor } from "./same-size.ts";
 import { waitingOf } from "./standing.ts";
 
 /**
@@ -141,7 +141,7 @@ function idleGpusFirst(fitter: Fitter, agent: AgentRow, openings: readonly Openi
 }
 
 /**
- * Room that the client's own tasks of this size will leave is no gain, so it comes last. Those
+ * Room that the client's ordinary tasks of this size will leave is no gain, so it comes last. Those
  * tasks also keep renewing the hold, so `turnover.ts` would never move it away from long tasks.
  */
 function gainsFirst(
@@ -152,7 +152,7 @@ function gainsFirst(
 ): Opening[] {
   const { state, nowMs } = turn;
   const tasks = state.index.tasksOfAgent(agent.id).filter(holdsResources);
-  const isOwn = isSameSizeAs(fitter.claim);
+  const isOwn = isNoGainFor(fitter.claim);
   const delivered = deliveredOn(state, fitter, agent);
   const own = [...tasks.filter(isOwn), ...delivered];
   const oldMs = nowMs - LONG_TASK_FACTOR * (state.claims.meanLengthMs ?? Infinity);
@@ -186,7 +186,7 @@ function gangOpenings(turn: Turn, fitter: Fitter, agent: AgentRow, plain: Openin
   // The end of its predecessor's member would fill the hold, and free what that had collected.
   const isNoGain =
     mostOf(claim) >= 2 * claim.count &&
-    (state.index.tasksOfAgent(agent.id).some(isSameSizeAs(claim)) ||
+    (state.index.tasksOfAgent(agent.id).some(isNoGainFor(claim)) ||
       deliveredOn(state, fitter, agent).length > 0) &&
     state.allocation.isBelowShare(claim);
   const ranked = leaderFirst(turn, fitter, agent, { plain, staying: [] });

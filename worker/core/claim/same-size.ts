@@ -5,6 +5,7 @@ import { allocationOf } from "../allocator/allocation.ts";
 import { holdsResources } from "../facts/task.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
+import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
 
 /** A task counts as one of the claim's size from this part of it. The rest may be its executor. */
@@ -32,4 +33,13 @@ export function isSameSizeAs(claim: ClaimRow): (task: TaskRow) => boolean {
     task.frameworkId === claim.frameworkId &&
     holdsResources(task) &&
     containsQuantities(quantitiesOf(task.resources), least);
+}
+
+/**
+ * Finds the client's tasks whose end gains nothing for a claim that catches up. Spare work is
+ * excluded, because the claim can evict it.
+ */
+export function isNoGainFor(claim: ClaimRow): (task: TaskRow) => boolean {
+  const isSameSize = isSameSizeAs(claim);
+  return (task) => isSameSize(task) && !isSpareWork(task);
 }

@@ -12,7 +12,7 @@ import { domainOf, isLocal } from "./locality.ts";
 import type { Fitter } from "./openings.ts";
 import { placeClaim, takesFewer } from "./place.ts";
 import { updatePlan } from "./plans.ts";
-import { isSameSizeAs } from "./same-size.ts";
+import { isNoGainFor } from "./same-size.ts";
 
 /** Doubles with each move, since a claim that keeps giving up its room could starve. */
 const PATIENCE_MS = 120_000;
@@ -66,8 +66,8 @@ function instancesSoon(
   agent: AgentRow,
   shortMs: number,
 ): number {
-  // A claim that catches up gains nothing from the room of its own tasks.
-  const isOwn = takesFewer(state, fitter.claim) ? isSameSizeAs(fitter.claim) : () => false;
+  // A claim that catches up gains nothing from the room of its own ordinary tasks.
+  const isOwn = takesFewer(state, fitter.claim) ? isNoGainFor(fitter.claim) : () => false;
   const isLong = (task: TaskRow): boolean => {
     const endMs = endMsOf(state, task);
     return endMs === UNKNOWN ? (task.launchedMs ?? 0) <= nowMs - shortMs : endMs > nowMs + shortMs;
