@@ -180,6 +180,25 @@ export const EXAMPLES = {
     submit(20, "run2", "a", [1, 4]),
     submit(30, "run3", "a", [2, 1]),
   ]),
+  "a run that catches up evicts its team's spare work of the same size": example([2, 4, 12], 200, [
+    quota("a", { guarantee: 2 }),
+    submit(5, "run0", "c", [ENDLESS, 1], { host: "m2" }),
+    submit(10, "run1", "a", [ENDLESS, 2], spare),
+    submit(30, "run2", "a", [4, 2]),
+  ]),
+  "a run gets the quota that its team's later run holds on another agent": example(
+    [{ cpus: 4, gpus: 1 }, 4],
+    250,
+    [
+      ...[quota("b", { limit: 5 }), priority("b"), notice("a")],
+      submit(5, "run0", "a", [1, 2], { gpus: 1, usesNotice: true }),
+      submit(5, "run1", "c", [1, 2], { host: "m0" }),
+      submit(5, "run2", "b", [1, 2], { host: "m1" }),
+      submit(10, "run3", "c", [1, 2], { host: "m0" }),
+      submit(130, "run4", "b", [1, 2], { gpus: 1 }),
+      submit(140, "job5", "b", [1, 3], { host: "m1" }),
+    ],
+  ),
   "a claim without quota leaves another the room that it has evicted for": example([4, 4, 3], 150, [
     ...[quota("b", { limit: 4 }), priority("b")],
     submit(5, "run0", "b", [1, 3], { host: "m2" }),

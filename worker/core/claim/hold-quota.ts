@@ -18,7 +18,7 @@ import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey } from "../state/tables.ts";
 import { creditOf } from "./kept-quota.ts";
-import { Fitter } from "./openings.ts";
+import { Fitter, without } from "./openings.ts";
 import { instancesOf } from "./place.ts";
 import { isBefore } from "./quota.ts";
 import { isCoveredByQuota, leftByLimit } from "./quota-victims.ts";
@@ -48,14 +48,27 @@ export function reachableOf(
   state.claims.work -= tables.hold.size;
   const left = leftByLimit(state, claim, [], "NOW");
   const elsewhere = index.holdsOfClaim(key).filter(({ agentId }) => agentId !== hold.agentId);
+  // On other agents, its team's later claims give up their quota if that completes the hold.
+  const donors = (): readonly HoldRow[] => {
+    const fitter = new Fitter(state, claim);
+    if (!isComplete(fitter, { ...hold, resources: room })) return [];
+    // `left` already includes what less urgent roles hold.
+    return laterDonors(state, fitter, without(room, hold.resources))
+      .filter(({ role, agentId }) => topRole(role) === team && agentId !== hold.agentId)
+      .filter(({ role }) => !outranks(state, claim.role, role));
+  };
   return room.flatMap((it): Resources => {
     if (it.kind !== "SCALAR" || !isMetered(it) || !Object.hasOwn(left, it.name)) return [it];
     const heldBy = (holds: readonly HoldRow[]): number =>
       quantityOf(meteredIn(holds.flatMap(({ resources }) => resources)), it.name);
     const pooled = quantityOf(left, it.name) + heldBy(ofTeam);
     // The claim's other holds give up their quota only for a whole instance (`donorsOf`).
-    const mayPool = !claim.together && pooled >= quantityOf(claim.resources, it.name);
-    const most = mayPool ? pooled : pooled - heldBy(elsewhere);
+    const each = quantityOf(claim.resources, it.name);
+    const mayPool = !claim.together && pooled >= each;
+    const own = mayPool ? pooled : pooled - heldBy(elsewhere);
+    const whole = claim.together ? hold.instances * each : each;
+    const isCompleted = own < whole && (claim.together ? own : pooled) + heldBy(donors()) >= whole;
+    const most = isCompleted ? whole : own;
     const thousandths = Math.min(it.thousandths, Math.max(most, heldBy([hold])));
     return thousandths > 0 ? [{ ...it, thousandths }] : [];
   });
