@@ -88,6 +88,17 @@ test("room that another role's guarantee keeps does not count as free", async ()
   expect([await site.stateOf(run), site.starts()]).toEqual(["FINISHED", 1]);
 });
 
+test("a gang that holds a part of its room gets a machine for another role's guarantee", async () => {
+  const site = await open([{ ...CLOUD, max: 1 }], {
+    agents: { fixed: { resources: "cpus:10;mem:8192" } },
+  });
+  await site.cluster.cli("quota set web --guarantee cpus=3");
+  await site.submit(7_200, { role: "lab", cpus: 2 });
+  const run = await site.submit(30, { role: "lab", cpus: 3, instances: 2, gang: {} });
+  await site.cluster.advance("4min");
+  expect([await site.stateOf(run), site.starts()]).toEqual(["FINISHED", 1]);
+});
+
 test("work that other roles' guarantees would block on every machine starts none", async () => {
   const site = await open([{ ...CLOUD, max: 2 }], FIXED);
   await site.cluster.cli("quota set web --guarantee cpus=12 --force");

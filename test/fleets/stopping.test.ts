@@ -328,6 +328,26 @@ test("other work reopens a machine that is only finishing spare work", async () 
 });
 
 test.each([
+  [4, 2],
+  [8, 6],
+])(
+  "a machine with only spare work reopens for a guarantee, beside %i CPUs for a run of %i",
+  async (fixed, cpus) => {
+    const agents = { fixed: { resources: `cpus:${fixed};mem:8192` } };
+    const site = await open([{ ...CLOUD, max: 1, idleSeconds: 30 }], { agents });
+    await site.submit(200, { cpus: fixed });
+    await site.submit(30, { cpus: 4 });
+    await site.submit(7_200, { role: "lab", spare: true });
+    await site.cluster.advance("5min");
+    expect(await site.whys()).toEqual(["its tasks are moving or finishing"]);
+    await site.cluster.cli("quota set web --guarantee cpus=3");
+    const run = await site.submit(10, { cpus });
+    await site.cluster.advance("2min");
+    expect(await site.stateOf(run)).toBe("FINISHED");
+  },
+);
+
+test.each([
   ["spare work", (site) => site.submit(100, { spare: true, instances: 1_000 }), 1],
   [
     "a constrained service",

@@ -121,10 +121,15 @@ export class Work {
     return verdict;
   }
 
+  /** What is held or kept for its claims on the machine. `PlannedMachine.resources` excludes it. */
+  heldOn({ agent, isEmpty }: PlannedMachine): Resources | undefined {
+    return this.#own.size > 0 && !isEmpty ? this.#own.get(agent.id) : undefined;
+  }
+
   /** How many more instances the plan can put into the machine. */
   fitsInto(planned: PlannedMachine): number {
     const { agent, left, taken, isEmpty, fleet } = planned;
-    const own = this.#own.size > 0 && !isEmpty ? this.#own.get(agent.id) : undefined;
+    const own = this.heldOn(planned);
     // On a full cluster, this check rules out most machines.
     if (!own && (left.cpus < this.#cpus || left.mem < this.#mem)) return 0;
     if (!own) for (const [kind, each] of this.#size) if ((left[kind] ?? 0) < each) return 0;

@@ -39,7 +39,12 @@ export interface Plan {
 
 type Fit = readonly (readonly [planned: PlannedMachine, instances: number])[];
 
-export function planFleets(state: MasterState, nowMs: number): Plan {
+/** `reopened`: closed machines that the plan may use before it starts any. */
+export function planFleets(
+  state: MasterState,
+  nowMs: number,
+  reopened: readonly PlannedMachine[] = [],
+): Plan {
   const fleets = fleetsOf(state);
   const maker = new PlannedMachines(state, nowMs);
   const own = fleets.map((fleet) => ({ fleet, ...maker.of(fleet) }));
@@ -54,6 +59,7 @@ export function planFleets(state: MasterState, nowMs: number): Plan {
   const machines = [
     ...(waiting.length > 0 ? maker.on({ untilMs: nowMs + bootMs }) : []),
     ...own.flatMap(({ starting }) => starting),
+    ...reopened,
     ...trusted.flat(),
     ...doubted.flat(),
   ];
@@ -91,7 +97,7 @@ class Planner {
   place(work: Work): Placed {
     const { row } = work;
     const wanted = row.together ? row.count : row.count - work.startingWithin(this.#bootMs);
-    const [byLimit, byOthers] = [this.#quota.withinLimit(row), this.#quota.besideGuarantees(row)];
+    const [byLimit, byOthers] = [this.#quota.withinLimit(row), this.#quota.besideGuarantees(work)];
     const allowed = Math.min(wanted, byLimit, byOthers);
     const count = row.together && allowed < wanted ? 0 : allowed;
     // Without a machine that could run the work, there is no pace to watch.

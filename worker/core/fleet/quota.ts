@@ -1,12 +1,18 @@
 /** What quotas let a plan give to each role, and what they keep free for others. */
 
-import { addQuantities, quantityOf, scaleQuantities } from "../../resources/quantities.ts";
+import {
+  addQuantities,
+  quantitiesOf,
+  quantityOf,
+  scaleQuantities,
+} from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import { countedSizeOf } from "../facts/gpus.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
+import type { Work } from "./demand.ts";
 import type { PlannedMachine } from "./planned-machines.ts";
 
 export class PlannedQuota {
@@ -40,12 +46,15 @@ export class PlannedQuota {
   }
 
   /** How many instances leave enough for other roles' guarantees, with every machine started. */
-  besideGuarantees(work: ClaimRow): number {
-    const counts = Object.entries(work.resources).map(([kind, each]) => {
-      const kept = this.keptFrom(work.role, kind);
+  besideGuarantees(work: Work): number {
+    const { role, resources } = work.row;
+    const counts = Object.entries(resources).map(([kind, each]) => {
+      const kept = this.keptFrom(role, kind);
       if (kept === 0) return Infinity;
-      const free = this.#machines.reduce((sum, { left }) => sum + (left[kind] ?? 0), 0);
-      return Math.max(free - kept, this.#unusedBy(topRole(work.role), kind)) / each;
+      const held = quantitiesOf(this.#machines.flatMap((it) => work.heldOn(it) ?? []));
+      const left = this.#machines.reduce((sum, it) => sum + (it.left[kind] ?? 0), 0);
+      const free = left + quantityOf(held, kind);
+      return Math.max(free - kept, this.#unusedBy(topRole(role), kind)) / each;
     });
     return Math.max(0, Math.floor(Math.min(...counts)));
   }

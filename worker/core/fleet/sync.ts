@@ -103,8 +103,15 @@ function cancelMoves(turn: Turn, plan: Plan): boolean {
   const unserved = plan.placed.filter((it) =>
     it.limit === "FLEETS" ? mayStart(it) : startsSooner(it),
   );
+  // A machine with only spare work can also stand in for the room that a guarantee keeps free.
+  // This trial plan sets `taken` on those that it needs.
+  if (plan.placed.some(({ limit }) => limit === "GUARANTEES")) {
+    const spare = moving.map(({ reopened }) => reopened).filter(({ isEmpty }) => isEmpty);
+    if (spare.length > 0) planFleets(state, plan.nowMs, spare);
+  }
   const needed = moving.filter(
     ({ planned, reopened }) =>
+      reopened.taken !== undefined ||
       buying.some(({ work }) => work.capacityOf(planned) > 0) ||
       unserved.some(({ work }) => !work.ignores(planned.fleet) && work.capacityOf(reopened) > 0),
   );
