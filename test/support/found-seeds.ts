@@ -61,6 +61,10 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 1708, bug: "after an import, a service started on an incomplete copy" },
   ],
   "test/simulator/mixed/mixed.slow.test.ts": [
+    { seed: 130125, bug: "a claim that caught up avoided its own team's spare work" },
+    { seed: 130525, bug: "a hold did not count on quota that its team held on other agents" },
+    { seed: 130753, bug: "a machine stayed closed although a gang needed it beside a guarantee" },
+    { seed: 130853, bug: "the judge did not let a new claim for GPUs pass during a notice" },
     { seed: 120433, bug: "a job waited for a run's notice, because of a limit for each person" },
     { seed: 120537, bug: "a gang could not pass its team's claim that had a known, late start" },
     { seed: 120816, bug: "the last of several runs had no claim when its victim ended" },

@@ -194,6 +194,8 @@ function isOvertaken(now: Moment, work: Work, seconds: number): boolean {
   const priorityOf = ({ fields }: Work) => fields?.priority ?? 0;
   const since = now.at - seconds;
   const hasMovedAhead = (it: Placed) => {
+    const isForGpus = isInGpuTier(it, work) && now.rank(it, work) === 0;
+    if (isForGpus && it.at > since) return true;
     if (it.role === work.role) return it.at > since && priorityOf(it) > priorityOf(work);
     if (now.rank(it, work) > 0) return it.at > since;
     const isRival = teamOf(it) !== teamOf(work) && now.rank(it, work) === 0;
@@ -262,11 +264,15 @@ function wouldStart(now: Moment, work: Work, victims: readonly Placed[], right: 
 function isInEarlierTier(now: Moment, other: Work, work: Work): boolean {
   const rank = now.rank(other, work);
   if (rank !== 0) return rank > 0;
-  if ((other.gpus || other.shares) && !(work.gpus || work.shares)) return true;
+  if (isInGpuTier(other, work)) return true;
   const shareOf = (it: Work, more = 0) => (now.useOf(teamOf(it)) + more) / now.weight(teamOf(it));
   const isBehind = shareOf(other, unitOf(other) * other.cpus) <= shareOf(work);
   const isUnclear = [other, ...now.occupying].some(({ mem }) => mem);
   return (isBehind || isUnclear) && now.setting("policy").reclaimAfter !== undefined;
+}
+
+function isInGpuTier(other: Work, work: Work): boolean {
+  return Boolean(other.gpus || other.shares) && !(work.gpus || work.shares);
 }
 
 /** Between teams. It underestimates the claimant's fair share, and overestimates the victim's. */
