@@ -362,6 +362,39 @@ test("a large task keeps its turn across a restart, although the other share is 
   expect(market.standings()[0].expectedStartMs).toBe(expectedStartMs);
 });
 
+test("no start is shown while a client that the claim has passed has an offer of its room", () => {
+  const market = new Market(0, ["lab", "web"]);
+  fill(market, "lab", "a1", ones(4, { endless: true }));
+  fill(market, "web", "a2", ones(2, { limitSeconds: 600 }));
+  market.say("tick 2s");
+  market.claim("lab", { resources: { cpus: 4 }, agents: [market.idOf("a2")], together: true });
+  const [contested] = market.offers("web");
+  expect(contested.contest).toBeDefined();
+  fill(market, "web", "a3", ones(4));
+  expect(market.standing("lab").doubt).toBe("CONTESTED");
+  market.decline(contested);
+  expect(market.standing("lab").expectedStartMs).toBeDefined();
+});
+
+test("a gang keeps its precedence if a restart loses its offers", () => {
+  const market = new Market(0, ["lab", "web"]);
+  fill(market, "lab", "a1", [
+    { cpus: 2, endless: true },
+    { cpus: 2, endless: true },
+  ]);
+  for (const agent of ["a2", "a3"]) fill(market, "web", agent, [{ cpus: 4, limitSeconds: 600 }]);
+  const gang = { count: 4, resources: { cpus: 2 }, together: true };
+  market.claim("lab", gang);
+  market.say("tick 1s");
+  market.claim("web", gang);
+  for (const agent of ["a2", "a3"]) finishOn(market, agent);
+  market.say("tick 1s");
+  expect(market.delivered("lab")).toHaveLength(2);
+  market.say("evict");
+  for (const name of ["web", "lab"]) market.subscribe(name);
+  expect([market.delivered("lab").length, market.delivered("web").length]).toEqual([2, 0]);
+});
+
 test("a turn is stored only while it lasts, and never for a claim without an expected start", () => {
   const stored = (market: Market) => market.host.state.tables.claim.rows().map((it) => it.turn);
   for (const limitSeconds of [600, undefined]) {

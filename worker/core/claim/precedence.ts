@@ -159,6 +159,8 @@ export function reviewPrecedence(turn: Turn, claim: ClaimRow): void {
   const { state, random } = turn;
   const key = keyOf.claim(claim);
   const precedence = state.claims.precedences.get(key);
+  // A gang's offers count as use, but it needs its precedence again if they are lost.
+  if (claim.together && state.tables.plan.get(key)?.offered) return;
   // A claim that has won precedence becomes the first of its size when its client's last task ends.
   if (precedence?.isFirstOfSize === false)
     if (precedence.ahead.size === 0 || runsSameSize(state, claim)) return;

@@ -5,6 +5,7 @@
  * Only the few claims that hold resources read the policy's order; the others look at those.
  */
 
+import { common, isEmpty } from "../../resources/algebra.ts";
 import { isEmptyQuantities, quantityOf } from "../../resources/quantities.ts";
 import { topRole } from "../../resources/roles.ts";
 import { prng } from "../../std/prng.ts";
@@ -13,11 +14,11 @@ import { couldUse } from "../allocator/rules.ts";
 import { unitOf } from "../facts/claim.ts";
 import { outranks } from "../facts/role.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
-import type { Client } from "../state/rows.ts";
+import type { Client, OfferRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
 import { Entitlement, startsLate } from "./candidates.ts";
-import { Fitter } from "./openings.ts";
+import { Fitter, without } from "./openings.ts";
 import { areRelated, clientsAhead, isPrecedenceIdle } from "./precedence.ts";
 import { isWithinGuarantee } from "./queue.ts";
 import { holdersOf } from "./slots.ts";
@@ -170,10 +171,12 @@ export class Rivals {
       (related.some((it) => this.#hasShownNeed(it)) || this.#firstWanting(related, claim));
     // No framework in its own role can have a smaller share than none.
     const usesNothing = isEmptyQuantities(allocationOf(state).useOrder().useOf(claim));
+    const asked = this.#contestantsFor(claim);
     const others = this.#clients().filter(
       (it) =>
         clientKey(it) !== clientKey(claim) &&
         ((ahead?.has(clientKey(it)) ?? true) ||
+          asked.has(clientKey(it)) ||
           (mayEnd && !(usesNothing && it.role === claim.role))) &&
         !outranks(state, claim.role, it.role),
     );
@@ -188,6 +191,17 @@ export class Rivals {
       Boolean(state.tables.role.get(role)?.personLimit);
     if (others.some((it) => crowded.has(clientKey(it)) || isLimited(it))) return true;
     return this.#firstWanting(others, claim) !== undefined;
+  }
+
+  /** The clients that have an offer of the claim's room, although it may have passed them since. */
+  #contestantsFor(claim: ClaimRow): ReadonlySet<string> {
+    const { index } = this.#state;
+    const offers = index.holdsOfClaim(keyOf.claim(claim)).flatMap((hold) => {
+      const isLacking = ({ resources }: OfferRow): boolean =>
+        !isEmpty(common(resources, without(hold.wanted, hold.resources)));
+      return index.offersOfAgent(hold.agentId).filter((it) => it.contest && isLacking(it));
+    });
+    return new Set(offers.map(clientKey));
   }
 
   /** The first client in the policy's order that has shown that it wants more. */
