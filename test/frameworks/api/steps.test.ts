@@ -138,6 +138,19 @@ test("a new service does not start on the rollback of its failed step", async ()
   expect(it.running()).toEqual(["db", "new", "v1"]);
 });
 
+test("a new service does not start on the rollback of a step that found no room", async () => {
+  const it = await deployed(withStep);
+  const constraints = [["hostname", "IS", it.task("db").agent.hostname]];
+  const step = { ...migrate({ deadlineSeconds: 30 }), cpus: 8, constraints };
+  const fresh = app("new", { cmd: "new", dependencies: ["migrate"] });
+  await it.apply(db, step, withStep("v1")[2], fresh);
+  await it.cluster.advance(60_000);
+  expect([runs(it), it.running()]).toEqual([1, ["db", "v1"]]);
+  await it.apply(...withStep("v1"), fresh);
+  await it.end("migrate");
+  expect(it.running()).toEqual(["db", "new", "v1"]);
+});
+
 test("the step of `before` goes with the field, or with its service", async () => {
   for (const remove of [
     (it) => it.deploy(app("/shop/web")),

@@ -28,6 +28,7 @@ import { keepsOrder, unmetDependency } from "./awaited.ts";
 import { recordDeployment } from "./history.ts";
 import { isUpdatedWriter } from "./newer-data.ts";
 import { type ChangePlan, hasOutdated } from "./plan.ts";
+import { entryBefore } from "./versions.ts";
 
 export function draftDeployment(
   turn: Turn,
@@ -99,6 +100,7 @@ export function endDeployment(
   recordDeployment(state, past);
   notify(turn, row.scopes, { type: "DEPLOYMENT_ENDED", deployment: past });
   const later = new Set(affectedIds({ steps: row.steps.slice(row.step + 1) }));
+  const leavesSome = affectedIds(row).some((id) => !takenOver.has(id));
   for (const id of affectedIds(row)) {
     const target = state.targets.get(id);
     const service = state.services.get(id);
@@ -113,9 +115,14 @@ export function endDeployment(
     const isOrdered = ending.outcome !== "CANCELLED" && (later.has(id) || target?.awaits);
     if (!takenOver.has(id))
       state.targets.put(isOrdered ? aimedInOrder(turn, service) : aimedAt(turn, service));
-    // A new step must not run for services that have returned to their old versions.
-    if (ending.rolledBackBy && !takenOver.has(id) && runStateOf(service, target) === "DUE")
-      recordRun(turn, id, { run: service.run, problem: "was canceled by a rollback" });
+    // A new step must not run for services that have returned to their old versions. If the step
+    // is rolled back itself, it must still hold back those that stay new.
+    const step =
+      ending.rolledBackBy && successor && leavesSome
+        ? entryBefore<Definition>(state.cold.definitions, id, successor.version)
+        : undefined;
+    if (step && runStateOf(step, target) === "DUE")
+      recordRun(turn, id, { run: step.run, problem: "was canceled by a rollback" });
     if (ending.outcome === "FAILED" && state.targets.has(id))
       state.targets.put({ ...targetOf(state, id), isFailureOpen: !takenOver.has(id) || undefined });
     const type = ending.outcome === "FAILED" ? "service.failed" : "service.cancelled";
