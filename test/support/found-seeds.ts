@@ -24,6 +24,8 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
   "test/core/claim/at-random.slow.test.ts": [
     { seed: 624494324, bug: "a restart ended a gang's turn, and with it its expected start" },
     { seed: 7023, bug: "a client's second claim kept displacing what blocked its first" },
+    { seed: 977193105, bug: "a start was shown while a passed client had an offer of the room" },
+    { seed: 977195102, bug: "a gang lost its precedence while its offers were unanswered" },
   ],
   "test/core/fair-shares/fair-shares.slow.test.ts": [
     { seed: 758869789, bug: "a claim lost the room that its last victims had freed" },
@@ -61,6 +63,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 1708, bug: "after an import, a service started on an incomplete copy" },
   ],
   "test/simulator/mixed/mixed.slow.test.ts": [
+    { seed: 132040, bug: "a claim did not move to further spare work after its evictions" },
     { seed: 130125, bug: "a claim that caught up avoided its own team's spare work" },
     { seed: 130525, bug: "a hold did not count on quota that its team held on other agents" },
     { seed: 130753, bug: "a machine stayed closed although a gang needed it beside a guarantee" },
@@ -273,6 +276,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 7100142, bug: "the checker reported a late launch on a machine marked gone" },
   ],
   "test/simulator/services.slow.test.ts": [
+    { seed: 979588122, bug: "a version started after the rollback of a step that never ran" },
     { seed: 2, bug: "repeated updates erased an instance's health" },
     { seed: 384198390, bug: "reconciliation reported a task that had ended as running" },
     { seed: 901628479, bug: "the checker misjudged a stop in the step of a rollback" },

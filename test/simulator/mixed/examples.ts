@@ -1,18 +1,18 @@
 /** Small scenarios of bugs that seeds have found. They outlast changes of the generator. */
 import { ENDLESS, type Scenario } from "./scenario.ts";
 
-const quota = (role, fields) => ({ at: 0, type: "quota", role, ...fields });
-const priority = (role) => ({ at: 0, type: "priority", role, value: 10 });
-const notice = (role) => ({ at: 0, type: "notice", role, value: 30 });
+export const quota = (role, fields) => ({ at: 0, type: "quota", role, ...fields });
+export const priority = (role) => ({ at: 0, type: "priority", role, value: 10 });
+export const notice = (role) => ({ at: 0, type: "notice", role, value: 30 });
 
 /** The name begins with the kind. */
-function submit(at, name, role, [instances, cpus], fields = {}) {
+export function submit(at, name, role, [instances, cpus], fields = {}) {
   const kind = name.replace(/\d+$/, "");
   return { at, type: "submit", name, kind, role, instances, cpus, ...fields };
 }
 
 /** The machines are named m0, m1 and so on. A number stands for their CPUs. */
-function example(sizes, until, actions): Scenario & { until: number } {
+export function example(sizes, until, actions): Scenario & { until: number } {
   const machines = sizes.map((it, at) => ({ name: `m${at}`, ...(it.cpus ? it : { cpus: it }) }));
   return { seed: 1, machines, fleets: [], actions, until };
 }
@@ -197,6 +197,24 @@ export const EXAMPLES = {
       submit(10, "run3", "c", [1, 2], { host: "m0" }),
       submit(130, "run4", "b", [1, 2], { gpus: 1 }),
       submit(140, "job5", "b", [1, 3], { host: "m1" }),
+    ],
+  ),
+  "a run moves on to further spare work after its evictions": example(
+    [4, 4, 8, { cpus: 8, gpus: 4 }, { cpus: 4, shares: 4 }],
+    130,
+    [
+      ...[
+        { ...notice("a"), value: 120 },
+        { at: 0, type: "weight", role: "a", value: 2 },
+      ],
+      { at: 0, type: "personLimit", role: "b", value: 4 },
+      { at: 0, type: "policy", policy: "drf", halfLife: 3_600 },
+      submit(2, "daemon0", "ops", [1, 0.25]),
+      submit(5, "run5", "a", [1, 4], { host: "m0" }),
+      submit(10, "service1", "c", [1, 2], { host: "m0", volume: true }),
+      submit(10, "set2", "b", [2, 3], { volume: true, onePerHost: true }),
+      submit(20, "run3", "b", [6, 1], { ...spare, usesNotice: true }),
+      submit(40, "run4", "a", [ENDLESS, 1]),
     ],
   ),
   "a claim without quota leaves another the room that it has evicted for": example([4, 4, 3], 150, [

@@ -176,6 +176,9 @@ const FEATURES = {
     it.set({ type: "quota", role: teamOf(service), limit });
     it.queue({ role: service.role, cpus: 1, at: CROWD_AT - 10 });
     if (it.oneIn(2)) it.fault(it.pick("reboot", "cut"), 180);
+    // It needs quota that the queue keeps taking, and room that the queue does not free.
+    if (it.has("gpus") && it.has("priorities"))
+      it.batch({ role: service.role, cpus: 1, gpus: 1, instances: 1, host: undefined });
   },
   personLimits: (it) =>
     it.set({ type: "personLimit", role: it.batch({}).role, value: it.pick(4, 6) }),

@@ -334,13 +334,21 @@ export function* judgeVictims(moments: Moments) {
     const isSplit = victim.kind === "gang" && members.length < victim.instances;
     if (isSplit && near.some((it) => "lasts" in it)) continue;
     const text = `${victim.name} was stopped on ${victim.machine} at ${victim.end} s`;
+    // Work on other machines has gained the victim's quota, or has found room during the notice.
+    const hasGuarantees = last.all("quota").some(({ guarantee }) => guarantee);
+    const after = new Moment(last.history, victim.end + 1);
+    const isFreedFor = (it: Placed) =>
+      hasGuarantees ||
+      teamOf(it) === teamOf(victim) ||
+      (it.start < after.at && !after.waiting.some(({ name }) => name === it.name)) ||
+      (victim.kind === "gang" ? members : [victim]).some(({ machine }) => machine === it.machine);
     const gains = (it: Placed) =>
       Math.abs(it.start - victim.end) < span &&
+      isFreedFor(it) &&
       makesClaims(it) &&
       (victim.spare || it.role !== victim.role);
     const left = new Moment(last.history, victim.end).tasksOf(victim).length;
-    const mayBreakBudget =
-      last.all("quota").some(({ guarantee }) => guarantee) || near.some(mayEndClaim);
+    const mayBreakBudget = hasGuarantees || near.some(mayEndClaim);
     if (left < victim.keep && !mayBreakBudget) yield `${text}, below its budget`;
     else if (!victim.spare && !last.notice(victim)) yield `${text}, but is not preemptible`;
     else if (!tasks.some(gains) && !near.some(mayEndClaim) && !mayReserve(last, victim))

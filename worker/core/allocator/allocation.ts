@@ -25,7 +25,7 @@ import { gpusPerShare, sharedTotalOf, withSharedGpus } from "../facts/gpus.ts";
 import { strictIsolation } from "../facts/isolation.ts";
 import { constraintsOf } from "../facts/offer-constraints.ts";
 import { type Holder, holderOf, holdersIn, holdsResources, isEndless } from "../facts/task.ts";
-import type { HoldRow } from "../state/claim-rows.ts";
+import type { HoldRow, PlanRow } from "../state/claim-rows.ts";
 import type { Filters } from "../state/filters.ts";
 import type { KeptRow } from "../state/kept-rows.ts";
 import type { AgentRow, Client, FrameworkRow, RoleRow } from "../state/rows.ts";
@@ -42,7 +42,7 @@ import { KeptQuota } from "./kept-quota.ts";
 import { DEFAULT_MINIMUM, minimumOf } from "./minimum.ts";
 import { isPolicyName, policies } from "./policies/index.ts";
 import { type Policy, settingsAfter } from "./policy.ts";
-import { QuotaLedger } from "./quota.ts";
+import { QuotaLedger, type Withheld } from "./quota.ts";
 import { RoleUse } from "./role-use.ts";
 import { Sorter } from "./sorter/sorter.ts";
 import { UseOrder } from "./use-order.ts";
@@ -63,6 +63,7 @@ export class Allocation implements Allocator {
   #quota: QuotaLedger | undefined;
   /** Belongs to `#quota`, and exists once a row has kept quota. */
   #keptQuota: KeptQuota | undefined;
+  #setAside: KeptQuota | undefined;
   #roleUse: RoleUse | undefined;
   readonly #useOrders = new Map<Measure, UseOrder>();
   /** An entry outlasts its agent, whose holders may be taken back later in the turn. */
@@ -129,8 +130,10 @@ export class Allocation implements Allocator {
     for (const holder of allHolders(this.#tables))
       quota.countHeld(holder.role, this.counted(holder).resources, 1);
     this.#quota = quota;
-    this.#keptQuota = undefined;
-    if (this.#tables.kept.rows().some((it) => it.quota)) this.#buildKeptQuota(quota);
+    const { kept, plan } = this.#tables;
+    const sumsOf = (part: Withheld): KeptQuota => this.#buildKeptQuota(quota, part);
+    this.#keptQuota = kept.rows().some((it) => it.quota) ? sumsOf("withheld") : undefined;
+    this.#setAside = plan.rows().some((it) => it.setAside) ? sumsOf("setAside") : undefined;
     return quota;
   }
 
@@ -138,17 +141,29 @@ export class Allocation implements Allocator {
     return this.quota() && this.#keptQuota;
   }
 
-  #buildKeptQuota(quota: QuotaLedger): void {
-    this.#keptQuota = new KeptQuota(quota, (holder) => this.counted(holder));
-    for (const table of ["kept", "hold", "offer"] as const)
-      for (const row of this.#tables[table].values()) this.#keptQuota.count(table, row, 1);
+  setAside(): KeptQuota | undefined {
+    return this.quota() && this.#setAside;
+  }
+
+  #buildKeptQuota(quota: QuotaLedger, part: Withheld): KeptQuota {
+    const sums = new KeptQuota(quota, (holder) => this.counted(holder), part);
+    for (const table of ["kept", "plan", "hold", "offer"] as const)
+      for (const row of this.#tables[table].values()) sums.count(table, row, 1);
+    return sums;
   }
 
   #followKeptQuota({ table, before, after }: Change): void {
     this.#keptQuota?.count(table, before, -1);
     this.#keptQuota?.count(table, after, 1);
-    if (table !== "kept") return;
+    this.#setAside?.count(table, before, -1);
+    this.#setAside?.count(table, after, 1);
     // The table name determines the row type.
+    if (table === "plan") {
+      const [old, now] = [before, after].map((it) => (it as PlanRow | undefined)?.setAside);
+      if (old && old !== now) this.queue.noteFreed();
+      if (now && !this.#setAside) this.#quota = undefined;
+    }
+    if (table !== "kept") return;
     if ((before as KeptRow | undefined)?.quota) this.queue.noteFreed();
     if ((after as KeptRow | undefined)?.quota && !this.#keptQuota) this.#quota = undefined;
   }

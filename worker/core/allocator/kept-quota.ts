@@ -1,6 +1,7 @@
 /**
  * Sums up the quota that is kept for each claim whose agents are out of service. The ledger
  * withholds it from the role's other work, except for what the claim's holds and offers consume.
+ * A second instance sums up in the same way what is set aside for claims that wait for room.
  */
 
 import {
@@ -14,11 +15,11 @@ import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import type { Row } from "../../std/table.ts";
 import type { Holder } from "../facts/task.ts";
-import type { HoldRow } from "../state/claim-rows.ts";
+import type { HoldRow, PlanRow } from "../state/claim-rows.ts";
 import type { KeptRow } from "../state/kept-rows.ts";
 import type { Client, OfferRow } from "../state/rows.ts";
 import { claimKey } from "../state/tables.ts";
-import type { QuotaLedger } from "./quota.ts";
+import type { QuotaLedger, Withheld } from "./quota.ts";
 
 export type Claimant = Pick<KeptRow, "frameworkId" | "claimId" | "role">;
 
@@ -32,8 +33,10 @@ export class KeptQuota {
   readonly #claims = new Map<string, ClaimQuota>();
   readonly #ledger: QuotaLedger;
   readonly #counted: (holder: Holder) => Holder;
+  readonly #part: Withheld;
 
-  constructor(ledger: QuotaLedger, counted: (holder: Holder) => Holder) {
+  constructor(ledger: QuotaLedger, counted: (holder: Holder) => Holder, part: Withheld) {
+    this.#part = part;
     this.#ledger = ledger;
     this.#counted = counted;
   }
@@ -69,8 +72,12 @@ export class KeptQuota {
   count(table: string, row: Row | undefined, sign: 1 | -1): void {
     if (row === undefined) return;
     // The table name determines the row type.
-    if (table === "kept") this.#add(row as KeptRow, "kept", (row as KeptRow).quota ?? {}, sign);
-    else if (table === "hold") this.#consume(row as HoldRow, sign);
+    if (table === "kept" && this.#part === "withheld")
+      this.#add(row as KeptRow, "kept", (row as KeptRow).quota ?? {}, sign);
+    else if (table === "plan" && this.#part === "setAside") {
+      const { frameworkId, id, setAside: it } = row as PlanRow;
+      if (it) this.#add({ frameworkId, claimId: id, role: it.role }, "kept", it.quota, sign);
+    } else if (table === "hold") this.#consume(row as HoldRow, sign);
     else if (table === "offer") {
       const { delivery, ...offer } = row as OfferRow;
       if (delivery && !delivery.isKept) this.#consume({ ...offer, ...delivery }, sign);
@@ -87,8 +94,10 @@ export class KeptQuota {
     const now = { ...old, [part]: sum };
     if ([now.kept, now.consumed].every(isEmptyQuantities)) this.#claims.delete(keyOf(now));
     else this.#claims.set(keyOf(now), now);
-    for (const kind of Object.keys(amounts))
-      this.#ledger.withhold(topRole(now.role), kind, unusedOf(now, kind) - unusedOf(old, kind));
+    for (const kind of Object.keys(amounts)) {
+      const change = unusedOf(now, kind) - unusedOf(old, kind);
+      this.#ledger.withhold(topRole(now.role), kind, change, this.#part);
+    }
   }
 }
 

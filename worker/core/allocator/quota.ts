@@ -26,6 +26,9 @@ export type QuotaStage = "GUARANTEED" | "REST";
  */
 export type QuotaBits = Readonly<Record<QuotaStage, number>>;
 
+/** The two parts of a limit that are not consumed, and yet not for all of the role's work. */
+export type Withheld = "withheld" | "setAside";
+
 const UNLIMITED = Number.POSITIVE_INFINITY;
 const NO_QUOTA: QuotaBits = { GUARANTEED: 0, REST: minimumBits(UNLIMITED, UNLIMITED) };
 
@@ -38,6 +41,8 @@ interface Account {
   readonly withheld: number[];
   /** The part of that which the claim being served may use. */
   readonly credit: number[];
+  /** Set aside for claims that wait for room (`claim/set-aside.ts`), after what is withheld. */
+  readonly setAside: number[];
   readonly lends: boolean;
   bits: QuotaBits;
 }
@@ -79,6 +84,7 @@ export class QuotaLedger {
         consumed: [],
         withheld: [],
         credit: [],
+        setAside: [],
         lends,
         bits: NO_QUOTA,
       };
@@ -124,12 +130,29 @@ export class QuotaLedger {
     this.#updateBits(top, account);
   }
 
-  withhold(top: string, name: string, thousandths: number): void {
+  withhold(top: string, name: string, thousandths: number, part: Withheld = "withheld"): void {
     const account = this.#accounts.get(top);
     if (account === undefined || thousandths === 0) return;
     const kind = this.kinds.numberOf(name);
-    account.withheld[kind] = (account.withheld[kind] ?? 0) + thousandths;
+    account[part][kind] = (account[part][kind] ?? 0) + thousandths;
     this.#updateBits(top, account);
+  }
+
+  /** During `act`, the role may also have so much of what is set aside. */
+  withSetAside<T>(top: string, usable: Quantities, act: () => T): T {
+    const account = this.#accounts.get(top);
+    if (account === undefined) return act();
+    const change = (sign: 1 | -1): void => {
+      for (const [name, thousandths] of Object.entries(usable)) {
+        const kind = this.kinds.numberOf(name);
+        account.setAside[kind] = (account.setAside[kind] ?? 0) + sign * thousandths;
+      }
+    };
+    change(-1);
+    const result = act();
+    change(1);
+    this.#updateBits(top, account);
+    return result;
   }
 
   /** During `act`, the role may also have so much of what is withheld. */
@@ -315,12 +338,14 @@ export class QuotaLedger {
 
 function leftOf(account: Account | undefined, kind: number): number {
   const left = (account?.limits.get(kind) ?? UNLIMITED) - (account?.consumed[kind] ?? 0);
-  return lessWithheld(account, kind, left);
+  const open = lessWithheld(account, kind, left);
+  return open - Math.max(0, Math.min(account?.setAside[kind] ?? 0, open));
 }
 
 /** The part of the unmet guarantee that the role may be offered. */
 function neededOf(account: Account | undefined, kind: number): number {
-  return lessWithheld(account, kind, unmetOf(account, kind));
+  const needed = lessWithheld(account, kind, unmetOf(account, kind));
+  return account?.setAside[kind] ? Math.max(0, Math.min(needed, leftOf(account, kind))) : needed;
 }
 
 /** What is withheld never puts a role over its limit, which would rescind its offers. */

@@ -19,6 +19,7 @@ import { UNKNOWN } from "./blockers.ts";
 import { likelyUse } from "./contest.ts";
 import { Fitter } from "./openings.ts";
 import type { Outbox } from "./outbox.ts";
+import { withSetAside } from "./set-aside.ts";
 
 /** Room is not lent for less. */
 const SHORTEST_LOAN_MS = 1_000;
@@ -94,7 +95,11 @@ function takerOf(
     if (!framework?.backfillRoles?.includes(role)) continue;
     state.claims.work -= CLIENT_WORK;
     const candidate = { state, nowMs, framework, role, agent, stage: "REST", untilMs } as const;
-    const { rejectedBy, resources } = applyRules(candidate, room);
+    // Backfill gives the quota back in time for these claims.
+    const isChosen = (key: string): boolean => (state.claims.starts.get(key) ?? 0) >= untilMs;
+    const { rejectedBy, resources } = withSetAside(state, { role, isChosen }, () =>
+      applyRules(candidate, room),
+    );
     if (rejectedBy === undefined && !isEmpty(common(resources, lent))) return { client, resources };
   }
   return undefined;

@@ -28,6 +28,7 @@ import {
 import { endIdlePrecedence, restoreAhead } from "./precedence.ts";
 import { notePreemption } from "./preempt.ts";
 import { noteRecentUse } from "./recent-use.ts";
+import { noteVictim } from "./set-aside.ts";
 
 const AVERAGED_TASKS = 8;
 
@@ -150,6 +151,8 @@ function taskChanged(turn: Turn, before?: TaskRow, after?: TaskRow): void {
     it && holdsResources(it) ? endMsOf(state, it) : 0,
   );
   if (row === undefined || old === now) return;
+  const victim = before?.preemption ? before : row;
+  if (victim.preemption) noteVictim(state, victim);
   if (old === 0) noteColleague(state, row);
   // The claim's holds are filled first, or the hold of the victim's successor would get the quota.
   if (now === 0 && before?.preemption?.isForQuota)
@@ -163,6 +166,7 @@ function taskChanged(turn: Turn, before?: TaskRow, after?: TaskRow): void {
     state.index.spareKeys.size > 0
   )
     for (const key of state.claims.starts.keys()) state.claims.toDeliver.add(key);
+  if (now === 0 && before?.preemption) retryEvicting(turn, preemptorOf(before));
   // A notice frees nothing yet, and one claim may give thousands, so their holds can wait.
   const isNotice = before?.preemption === undefined && after?.preemption && old !== 0 && now !== 0;
   if (!isNotice || isLent(state, row.agentId)) touch(state, row.agentId, { isFreed: now === 0 });
@@ -186,6 +190,15 @@ function taskChanged(turn: Turn, before?: TaskRow, after?: TaskRow): void {
   if (old === 0 || now === 0) reorderSoon(turn);
   if (old === NEVER) mayHaveRoom(turn);
   if (old !== 0) retryPaused(turn);
+}
+
+/** While it had victims, the claim could not move to further spare work (`gainsByEvicting`). */
+function retryEvicting({ state: { claims, index, tables }, nowMs }: Turn, key: string): void {
+  const waits = claims.starts.has(key) && (claims.starts.get(key) ?? Infinity) > nowMs;
+  if (!waits || index.hasVictims(key)) return;
+  claims.work -= index.spareKeys.size;
+  for (const task of [...index.spareKeys].flatMap((it) => tables.task.get(it) ?? []))
+    claims.toMoveTo.add(task.agentId);
 }
 
 function noteLength({ state: { claims }, nowMs }: Turn, { launchedMs }: TaskRow): void {

@@ -25,6 +25,7 @@ import { awaitsQuota, graceFrom } from "./kept-review.ts";
 import { Fitter, without } from "./openings.ts";
 import { Outbox } from "./outbox.ts";
 import { allowedGrowth } from "./quota.ts";
+import { withSetAside } from "./set-aside.ts";
 
 /** Together they get at most this part of an agent. Larger ones wait like other work. */
 const AGENT_PART = 0.5;
@@ -57,10 +58,9 @@ export function setAsideOn(turn: Turn, agentId: AgentId): readonly KeptRow[] {
         tables.kept.put({ ...row, stage: { state: "INVITING" }, createdMs: nowMs }),
       );
     }
-    const room = allowedGrowth(
-      turn,
-      { role, growth: fitter.take(common(free, fitter.usableOf(agent)), 1) },
-      new Set(),
+    const growth = fitter.take(common(free, fitter.usableOf(agent)), 1);
+    const room = withSetAside(state, { role, isChosen: () => true }, () =>
+      allowedGrowth(turn, { role, growth }, new Set()),
     );
     if (fitter.instancesIn(room) === 0 || !containsQuantities(most, sum)) return [];
     [taken, free] = [sum, without(free, room)];

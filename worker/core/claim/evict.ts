@@ -86,9 +86,9 @@ export function evictFor(turn: Turn, claim: ClaimRow): void {
     const enough = withQuota(state, claim, { count, victims });
     // More instances would need more quota still, and each search reads every task on spare CPUs.
     if (enough === undefined) return;
-    // Quota that a notice frees comes too late, since spare work ends at once.
+    // Spare work ends at once, so the claim needs its quota now, not after other claims' notices.
     const meanwhile = { count, victims: [...evicted, ...enough], horizon: "NOW" } as const;
-    if (leaving.length > 0 && !isCoveredByQuota(state, claim, meanwhile)) return;
+    if (!isCoveredByQuota(state, claim, meanwhile)) return;
     // Otherwise the policy might give the room back to the queue that was stopped for the claim.
     if (enough.length > 0) {
       const isForQuota = !isCoveredByQuota(state, claim, { count, horizon: "NOW" });

@@ -26,6 +26,7 @@ import { Fitter, holdsInOrder, type Occupant, occupantsOf, without } from "./ope
 import { HOLD_WORK } from "./place.ts";
 import { release, STALL_MS, updatePlan } from "./plans.ts";
 import { allowedGrowth, withinLimit } from "./quota.ts";
+import { asClaimant } from "./set-aside.ts";
 
 /** What an agent without holds costs, in the allocator's steps. */
 const EMPTY_WORK = 10;
@@ -112,11 +113,12 @@ function grow(
   if (isEmpty(lacking)) return;
   const key = claimKey(hold.frameworkId, hold.claimId);
   const claim = defined(state.tables.claim.get(key), "a hold has its claim");
+  const withinLedger = (): Resources => {
+    const metered = allowedGrowth(turn, { role: hold.role, growth: lacking }, exhausted);
+    return allocationOf(state).withinGpuLimit({ ...hold, resources: metered });
+  };
   const withinQuota = (): Resources =>
-    withKeptQuota(state, claim, () => {
-      const metered = allowedGrowth(turn, { role: hold.role, growth: lacking }, exhausted);
-      return allocationOf(state).withinGpuLimit({ ...hold, resources: metered });
-    });
+    asClaimant(state, claim, () => withKeptQuota(state, claim, withinLedger));
   let allowed = withinQuota();
   for (const donor of donorsOf(state, claim, { hold, target, allowed }, exhausted)) {
     setRoom(state, donor, without(donor.resources, subtract(lacking, allowed)));

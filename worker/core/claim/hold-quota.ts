@@ -10,17 +10,15 @@ import {
 } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
-import { allocationOf } from "../allocator/allocation.ts";
 import { isOwed, unitOf } from "../facts/claim.ts";
 import { outranks } from "../facts/role.ts";
 import { holdsResources } from "../facts/task.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey } from "../state/tables.ts";
-import { creditOf } from "./kept-quota.ts";
 import { Fitter, without } from "./openings.ts";
 import { instancesOf } from "./place.ts";
-import { isBefore } from "./quota.ts";
+import { yieldsQuota } from "./quota.ts";
 import { isCoveredByQuota, leftByLimit } from "./quota-victims.ts";
 import { holdersOf } from "./slots.ts";
 
@@ -152,7 +150,7 @@ export function isComplete(fitter: Fitter, hold: HoldRow): boolean {
   return fitter.instancesHeld(hold) >= (fitter.claim.together ? hold.instances : 1);
 }
 
-/** The holds of later claims, unless their quota was freed or kept for them. */
+/** The holds of later claims that give up their quota. */
 function laterDonors(
   state: MasterState,
   { claim, key }: Fitter,
@@ -161,11 +159,9 @@ function laterDonors(
   // A victim's successor may have got the freed quota first, on the victim's own agent.
   const takesAll = isOwed(state, key);
   return holdersOf(state)
-    .filter((later) => isBefore(state, key, later))
-    .filter((later) => !isOwed(state, later) && !state.index.hasVictims(later))
+    .filter((later) => yieldsQuota(state, later, claim, denied))
     .toReversed()
     .flatMap((later) => state.tables.claim.get(later) ?? [])
-    .filter((later) => canPassQuota(state, later, claim, denied) && !creditOf(state, later))
     .flatMap((later) => {
       const fitter = new Fitter(state, later);
       const holds = state.index.holdsOfClaim(fitter.key);
@@ -174,28 +170,4 @@ function laterDonors(
       if (later.together) return holds.every((it) => isComplete(fitter, it)) ? [] : holds;
       return holds.filter((it) => !isEmpty(it.resources) && !isComplete(fitter, it));
     });
-}
-
-/** If not, the donor would take its quota back at once, and be asked again. */
-function canPassQuota(
-  state: MasterState,
-  from: ClaimRow,
-  to: ClaimRow,
-  denied: Resources,
-): boolean {
-  const quota = allocationOf(state).quota();
-  const [donor, team] = [topRole(from.role), topRole(to.role)];
-  if (quota === undefined) return false;
-  return Object.entries(meteredIn(denied)).every(([name, amount]) => {
-    const kind = quota.kinds.numberOf(name);
-    // A role that borrows has quota that others cannot use.
-    if (quota.surplusOf(kind, from.role) > quota.surplusOf(kind, to.role)) return false;
-    if (donor === team) return !outranks(state, from.role, to.role);
-    const guarantee = state.tables.role.get(donor)?.quota?.guarantees[name] ?? 0;
-    const isBeyondGuarantee = state.allocation.roleUse().usedBy(donor, name) >= guarantee;
-    const surplus = quota.surplusOf(kind, to.role);
-    // Without headroom, only the team's own limit can be in the way, as that of GPUs is for shares.
-    if (quota.headroomOf(kind) === 0) return false;
-    return isBeyondGuarantee && surplus >= 0 && quota.leftOf(team, kind) >= surplus + amount;
-  });
 }

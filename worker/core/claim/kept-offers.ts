@@ -37,6 +37,7 @@ import type { Outbox } from "./outbox.ts";
 import { updatePlan } from "./plans.ts";
 import { isPorts, portFits } from "./ports.ts";
 import { allowedGrowth } from "./quota.ts";
+import { asClaimant, withSetAside } from "./set-aside.ts";
 import { pauseOf, waitingOf } from "./standing.ts";
 
 /** What looking at the kept resources on one agent costs, in the allocator's steps. */
@@ -161,10 +162,11 @@ function offerElsewhere(
     state.claims.work -= LOOK_WORK;
     const room = fitter.mayHold(agent, nowMs) && freeRoomOn(state, fitter, agent);
     if (!room) continue;
-    const allowed = withKeptQuota(state, claim, () => {
+    const withinLedger = (): Resources => {
       const resources = allowedGrowth(turn, { role: claim.role, growth: room }, exhausted);
       return allocationOf(state).withinGpuLimit({ role: claim.role, agentId: agent.id, resources });
-    });
+    };
+    const allowed = asClaimant(state, claim, () => withKeptQuota(state, claim, withinLedger));
     if (!equals(allowed, room)) continue;
     for (const offer of state.index.offersOfAgent(agent.id).filter(isOrdinary))
       if (!contains(state.allocation.free(agent) ?? NO_RESOURCES, room)) rescindOffer(turn, offer);
@@ -211,7 +213,9 @@ function fitOn(
   if (fitter.instancesIn(room) === 0) return undefined;
   const scalars = fitter.take(room, Math.max(1, own)).filter(isScalar);
   const growth = without(scalars, add(kept, held));
-  const allowed = allowedGrowth(turn, { role: claim.role, growth }, new Set());
+  const allowed = withSetAside(state, { role: claim.role, isChosen: () => true }, () =>
+    allowedGrowth(turn, { role: claim.role, growth }, new Set()),
+  );
   return equals(allowed, growth)
     ? { agent, rows, instances: Math.max(1, own), scalars }
     : undefined;

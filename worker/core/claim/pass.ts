@@ -36,6 +36,7 @@ import { isFinal } from "./queue.ts";
 import type { Promised } from "./quota.ts";
 import { allowedGrowth, meteredOf, promise, quotaObstacle } from "./quota.ts";
 import type { Due } from "./quota-forecast.ts";
+import { withSetAside } from "./set-aside.ts";
 import { pauseOf, waitingOf } from "./standing.ts";
 
 /** For the launch to reach the master. */
@@ -313,7 +314,8 @@ class Passer {
 
   /** False, with the holds as they were, if quota does not cover the places. */
   #takeFromHolds(places: readonly Place[]): boolean {
-    const { allocation, claims, tables } = this.#turn.state;
+    const { state } = this.#turn;
+    const { allocation, claims, tables } = state;
     const left = new Map<HoldRow, Resources>();
     for (const { gap, room } of places) {
       let lacking = without(room, gap.open);
@@ -328,7 +330,13 @@ class Passer {
       .map(({ agentId, room }) => allocation.counted({ agentId, resources: room }).resources)
       .reduce(add);
     const { role } = this.#fitter.claim;
-    const isCovered = equals(allowedGrowth(this.#turn, { role, growth }, new Set()), growth);
+    // `#leavesQuota` has checked the plans whose start is known.
+    const isChosen = (key: string): boolean =>
+      key === this.#fitter.key || Boolean(claims.starts.get(key));
+    const allowed = withSetAside(state, { role, isChosen }, () =>
+      allowedGrowth(this.#turn, { role, growth }, new Set()),
+    );
+    const isCovered = equals(allowed, growth);
     for (const hold of left.keys()) {
       if (isCovered) claims.roomChanged(hold.agentId);
       else tables.hold.put(hold);

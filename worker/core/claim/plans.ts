@@ -78,6 +78,7 @@ export function release({ tables, index, claims }: MasterState, key: string): vo
   claims.starts.delete(key);
   claims.stalled.delete(key);
   const plan = tables.plan.get(key);
+  if (plan?.setAside) claims.queueChanged();
   if (plan?.stalledMs !== undefined)
     tables.plan.put({ ...plan, stalledMs: undefined, isOwed: undefined });
 }

@@ -11,7 +11,7 @@ import { groupBy } from "../../std/groups.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import type { QuotaLedger } from "../allocator/quota.ts";
 import { isInService } from "../facts/agent.ts";
-import { awaitedBeside } from "../facts/claim.ts";
+import { awaitedBeside, isOwed } from "../facts/claim.ts";
 import { countedSizeOf } from "../facts/gpus.ts";
 import { outranks } from "../facts/role.ts";
 import type { Holder } from "../facts/task.ts";
@@ -24,7 +24,8 @@ import { claimKey, keyOf } from "../state/tables.ts";
 import { type Candidate, type Members, rowsOf, spareUnits } from "./candidates.ts";
 import { keptFrom } from "./kept-quota.ts";
 import { isWithinGuarantee } from "./queue.ts";
-import { meteredOf } from "./quota.ts";
+import { meteredOf, yieldsQuota } from "./quota.ts";
+import { leavesSetAside, setAsideIn } from "./set-aside.ts";
 import { chooseByTeam, countIn } from "./team-choice.ts";
 
 /** `chooseVictims` treats the quota as the only agent. */
@@ -100,13 +101,23 @@ export function leftByLimit(
   ];
   const byClaim = groupBy(collected, (it) => claimKey(it.frameworkId, it.claimId));
   const ofOthers = [...byClaim].filter(([key]) => key !== keyOf.claim(claim) && !isAwaited(key));
-  const awaited = addQuantities(
+  // Once the claim preempts, later claims give up what they hold.
+  const isTaken = (key: string, row: Holder): boolean =>
+    horizon === "LATER" && "wanted" in row && yieldsQuota(state, key, claim, row.resources);
+  const isGrown = (key: string): boolean =>
+    state.index.holdsOfClaim(key).some((hold) => grown(hold) !== hold);
+  const awaited = [
     horizon === "NOW" ? {} : awaitedBeside(state, claim, isOwn),
     countedIn(
       state,
-      ofOthers.flatMap(([, rows]) => rows),
+      ofOthers.flatMap(([key, rows]) => rows.filter((it) => !isTaken(key, it))),
     ),
-  );
+    setAsideIn(
+      state,
+      top,
+      (key) => !isAwaited(key) && !isGrown(key) && isLeft(state, claim, key, horizon),
+    ),
+  ].reduce(addQuantities);
   const countedFor = (key: string): Quantities =>
     isAwaited(key)
       ? meteredOf(state, state.index.holdsOfClaim(key))
@@ -120,6 +131,13 @@ export function leftByLimit(
       byLimit[kind] = quantityOf(limits, kind) - used - kept + quantityOf(freed, kind);
   }
   return byLimit;
+}
+
+/** A claim that has given notice goes before its team's equals, unless those are owed too. */
+function isLeft(state: MasterState, claim: ClaimRow, other: string, horizon: Horizon): boolean {
+  if (!leavesSetAside(state, claim, other)) return false;
+  const { role = "" } = state.tables.claim.get(other) ?? {};
+  return horizon === "NOW" || isOwed(state, other) || outranks(state, role, claim.role);
 }
 
 /** What other teams' guarantees leave for the claim, of the kinds of which they keep any. */

@@ -22,7 +22,7 @@ import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { hasFinishing } from "./blockers.ts";
-import { keptFrom } from "./kept-quota.ts";
+import { creditOf, keptFrom } from "./kept-quota.ts";
 import { isWithinGuarantee } from "./queue.ts";
 
 const GUARANTEES_NAMED = 3;
@@ -59,6 +59,44 @@ function isOwedFirst(state: MasterState, key: string, other: string): boolean {
   if (!isOwed(state, key) || isOwed(state, other)) return false;
   const [own = "", others = ""] = [key, other].map((it) => state.tables.claim.get(it)?.role);
   return topRole(own) === topRole(others) && !outranks(state, others, own);
+}
+
+/** Whether the holds of the claim with the key `later` may have to give up quota for `denied`. */
+export function yieldsQuota(
+  state: MasterState,
+  later: string,
+  to: ClaimRow,
+  denied: Resources,
+): boolean {
+  const donor = state.tables.claim.get(later);
+  if (donor === undefined || !isBefore(state, keyOf.claim(to), later)) return false;
+  // Its quota was freed or kept for it.
+  if (isOwed(state, later) || state.index.hasVictims(later) || creditOf(state, donor)) return false;
+  return canPassQuota(state, donor, to, denied);
+}
+
+/** If not, the donor would take its quota back at once, and be asked again. */
+function canPassQuota(
+  state: MasterState,
+  from: ClaimRow,
+  to: ClaimRow,
+  denied: Resources,
+): boolean {
+  const quota = allocationOf(state).quota();
+  const [donor, team] = [topRole(from.role), topRole(to.role)];
+  if (quota === undefined) return false;
+  return Object.entries(meteredIn(denied)).every(([name, amount]) => {
+    const kind = quota.kinds.numberOf(name);
+    // A role that borrows has quota that others cannot use.
+    if (quota.surplusOf(kind, from.role) > quota.surplusOf(kind, to.role)) return false;
+    if (donor === team) return !outranks(state, from.role, to.role);
+    const guarantee = state.tables.role.get(donor)?.quota?.guarantees[name] ?? 0;
+    const isBeyondGuarantee = state.allocation.roleUse().usedBy(donor, name) >= guarantee;
+    const surplus = quota.surplusOf(kind, to.role);
+    // Without headroom, only the team's own limit can be in the way, as that of GPUs is for shares.
+    if (quota.headroomOf(kind) === 0) return false;
+    return isBeyondGuarantee && surplus >= 0 && quota.leftOf(team, kind) >= surplus + amount;
+  });
 }
 
 export function meteredOf(

@@ -147,7 +147,7 @@ export function scan(turn: Turn, first: ClaimRow): void {
   if (isOutdated && resumed) return;
   claims.foundNoPlan(key);
   if (obstacle.type === "NO_ROOM") claims.openings.set(key, [...new Set(agentIds)]);
-  if (isFinal(obstacle)) claims.queueChanged();
+  if (isFinal(obstacle) || tables.plan.get(key)?.setAside) claims.queueChanged();
   // It may catch up, and the next claim of its client may pass it.
   else if (obstacle.type !== tables.plan.get(key)?.obstacle?.type || hasSomeRoom(obstacle))
     reorderSoon(turn);

@@ -53,6 +53,7 @@ import { drawTicket, queueOf, readPositions } from "./queue.ts";
 import { meteredOf, type Promised, promise, promisedBefore, quotaObstacle } from "./quota.ts";
 import { noteSuccessor, reviewRecentUse } from "./recent-use.ts";
 import { nextToScan, scan, survey } from "./search.ts";
+import { reviewSetAside } from "./set-aside.ts";
 import { HOLDING_MAX, holdersOf, surplusOf } from "./slots.ts";
 import { timeStall } from "./stall.ts";
 import { DISCONNECTED_HOLD_MS, pauseOf, readyMsOf, waitingOf } from "./standing.ts";
@@ -289,7 +290,9 @@ class Planner {
     const isReordered = before.filter((key) => ranks.has(key)).some((it, at) => it !== holders[at]);
     for (const { agentId } of isReordered ? state.tables.hold.values() : [])
       if (state.index.holdsOfAgent(agentId).length > 1) claims.roomChanged(agentId);
-    if (allocationOf(state).quota() !== undefined) this.#admit(holders);
+    if (allocationOf(state).quota() === undefined) return;
+    this.#admit(holders);
+    reviewSetAside(this.#turn, { isReordered });
   }
 
   /** A new plan cannot wait for the next comparison, because it may get precedence at once. */
@@ -360,6 +363,7 @@ class Planner {
     if (startMs === claims.starts.get(key)) return;
     passSoon(this.#turn);
     claims.starts.set(key, startMs);
+    if (this.#state.tables.plan.get(key)?.setAside) reorderSoon(this.#turn);
     for (const { agentId } of holds) {
       const isLent = index.offersOfAgent(agentId).some(({ untilMs }) => untilMs !== undefined);
       if (isLent) claims.roomChanged(agentId);

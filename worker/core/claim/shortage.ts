@@ -7,6 +7,7 @@ import type { KeptBack } from "../state/claim-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keptBackOf, meteredOf } from "./quota.ts";
+import { asClaimant } from "./set-aside.ts";
 import type { ClaimStanding } from "./standing.ts";
 
 /** Why the holds of a claim cannot become full. Amounts are thousandths. */
@@ -38,7 +39,11 @@ export function holdShortage(
   for (const [kind, wanted] of Object.entries(meteredOf(state, holds))) {
     const [number, held] = [quota.kinds.numberOf(kind), quantityOf(has, kind)];
     const facts = { role, kind, wanted, held };
-    const [left, consumed] = [quota.leftOf(role, number), quota.consumedBy(role, number)];
+    const [left, consumed] = asClaimant(
+      state,
+      claim,
+      () => [quota.leftOf(role, number), quota.consumedBy(role, number)] as const,
+    );
     if (held >= wanted) continue;
     if (held + left + quantityOf(freedInRole, kind) < wanted)
       return { type: "QUOTA_LIMIT", ...facts, limit: left + consumed, taken: consumed - held };

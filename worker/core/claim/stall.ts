@@ -12,6 +12,7 @@ import type { Turn } from "../state/turn.ts";
 import { isDistant, UNKNOWN } from "./blockers.ts";
 import { release, STALL_MS, updatePlan } from "./plans.ts";
 import { drawTicket } from "./queue.ts";
+import { keepsQuotaIdle } from "./set-aside.ts";
 
 const LONGEST_PAUSE_MS = 24 * 3_600_000;
 
@@ -37,7 +38,8 @@ export function pauseIfStuck(
   const isPatient = state.tables.pastUse.size > 0 && claim.together;
   const keepsIdle = ({ resources }: HoldRow): boolean =>
     isPatient ? resources.some((it) => it.name === "cpus" || isGpu(it)) : !isEmpty(resources);
-  if (distant.length === 0 || !holds.some(keepsIdle)) return false;
+  if (distant.length === 0 || !(holds.some(keepsIdle) || keepsQuotaIdle(state, claim)))
+    return false;
   const { stalls = 0, pauses = 0 } = state.tables.plan.get(key) ?? {};
   updatePlan(state, claim, { stalls: stalls + 1 });
   const held = new Set(holds.map(({ agentId }) => agentId));

@@ -9,6 +9,7 @@ import {
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { allocationOf } from "../allocator/allocation.ts";
+import { leavesSetAside, setAsideIn } from "../claim/set-aside.ts";
 import { countedSizeOf } from "../facts/gpus.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -36,12 +37,15 @@ export class PlannedQuota {
     const kept = (allocationOf(this.#state).keptQuota()?.claims() ?? [])
       .filter((it) => topRole(it.role) === top && it.frameworkId !== work.frameworkId)
       .reduce((sum, it) => addQuantities(sum, it.kept), {});
+    // Nor on what is set aside for earlier work, unless the plan has counted that work already.
+    const setAside = setAsideIn(this.#state, top, (key) => leavesSetAside(this.#state, work, key));
+    const takenOf = (kind: string): number =>
+      this.#usedBy(top, kind) +
+      quantityOf(kept, kind) +
+      Math.max(0, quantityOf(setAside, kind) - quantityOf(this.#planned.get(top) ?? {}, kind));
     const counts = limits
       .filter(([kind]) => quantityOf(size, kind) > 0)
-      .map(
-        ([kind, limit]) =>
-          (limit - this.#usedBy(top, kind) - quantityOf(kept, kind)) / quantityOf(size, kind),
-      );
+      .map(([kind, limit]) => (limit - takenOf(kind)) / quantityOf(size, kind));
     return Math.max(0, Math.floor(Math.min(...counts)));
   }
 

@@ -22,7 +22,9 @@ import { formatCount, formatResource } from "../../std/readable.ts";
 import { endMsOf, UNKNOWN } from "../claim/blockers.ts";
 import { keptFrom } from "../claim/kept-quota.ts";
 import { hasPort } from "../claim/ports.ts";
+import { overLimit } from "../claim/quota.ts";
 import { Rivals } from "../claim/rivals.ts";
+import { leavesSetAside, setAsideIn } from "../claim/set-aside.ts";
 import { holdShortage } from "../claim/shortage.ts";
 import { blockingTasks, type ClaimStanding, isVictimOf } from "../claim/standing.ts";
 import { unitOf } from "../facts/claim.ts";
@@ -212,7 +214,7 @@ export class ClaimView {
 
   /** Names the work whose quota the claim must leave unused, if the reader may see it. */
   #keptQuota(claim: ClaimRow, kind: string): string | undefined {
-    if (keptFrom(this.#state, claim, kind) === 0) return undefined;
+    if (keptFrom(this.#state, claim, kind) === 0) return this.#setAsideQuota(claim, kind);
     const rows = this.#state.tables.kept
       .rows()
       .filter((it) => it.quota?.[kind] && topRole(it.role) === topRole(claim.role));
@@ -223,6 +225,13 @@ export class ClaimView {
       return `The quota includes ${formatResource(kind, amount)} kept for ${seen.name}, whose agent is out of service.`;
     }
     return undefined;
+  }
+
+  #setAsideQuota(claim: ClaimRow, kind: string): string | undefined {
+    const isEarlier = (key: string): boolean => leavesSetAside(this.#state, claim, key);
+    const amount = setAsideIn(this.#state, topRole(claim.role), isEarlier)[kind];
+    if (!amount || overLimit(this.#state, claim, unitOf(claim))) return undefined;
+    return `Earlier work of the team needs ${formatResource(kind, amount / 1_000)} of the quota first.`;
   }
 
   #waitsFor(

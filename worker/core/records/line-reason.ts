@@ -23,7 +23,7 @@ export interface Waits {
   readonly waitsFor: WaitsFor | undefined;
   /** See `shareReason`. */
   readonly share: string | undefined;
-  /** The sentence about quota that is kept for a lost instance. */
+  /** The sentence about quota that is kept for a lost instance, or set aside for earlier work. */
   readonly keptQuota: string | undefined;
   /** Why it waits for only some of its instances. */
   readonly partial: "TOO_LARGE" | "NO_ROOM" | undefined;

@@ -1,0 +1,92 @@
+/** Team b has a limit of 5 CPUs and a higher priority. Its other work competes for that limit. */
+import { expect, test } from "vitest";
+import { example, notice, priority, quota, submit } from "./examples.ts";
+import { judge } from "./judge.ts";
+import { play } from "./play.ts";
+import { ENDLESS } from "./scenario.ts";
+
+/** m0 has the only GPU, which a preemptible run of team a uses. */
+async function outcome(sizes, until, actions) {
+  const [cpus, ...others] = sizes;
+  const scenario = example([{ cpus, gpus: 1 }, ...others], until, [
+    ...[quota("b", { limit: 5 }), priority("b"), notice("a")],
+    submit(5, "run0", "a", [1, 2], { gpus: 1, usesNotice: true }),
+    ...actions,
+  ]);
+  const history = await play(scenario, until);
+  expect(judge(history)).toEqual([]);
+  const startsOf = (name) => history.tasks.filter((it) => it.name === name).map((it) => it.start);
+  const kills = history.tasks.filter(({ state }) => state === "killed").length;
+  return { history, startsOf, kills };
+}
+
+/** Its tasks end one at a time, and their successors have room on m1. */
+const queue = (seconds = 100) => [
+  ...[0, 1, 2, 3].map((n) => submit(5 + 20 * n, `run1${n}`, "b", [1, 1], { host: "m1", seconds })),
+  submit(90, "run1", "b", [ENDLESS, 1], { host: "m1", seconds }),
+];
+
+test.each([
+  ["run2", 1, { gpus: 1 }],
+  ["job2", 1, { gpus: 1 }],
+  ["service2", 2, { host: "m0" }],
+])("%s collects quota beside its team's queue, and preempts once", async (name, cpus, fields) => {
+  const work = submit(130, name, "b", [1, cpus], fields);
+  const { startsOf, kills } = await outcome([2, 8], 300, [...queue(), work]);
+  expect([startsOf(name).length, kills]).toEqual([1, 1]);
+});
+
+test("work that may not preempt has quota when its room becomes free", async () => {
+  const { startsOf } = await outcome([2, 8, 2], 400, [
+    submit(5, "run3", "c", [ENDLESS, 2], { host: "m2", seconds: 150 }),
+    ...queue(),
+    submit(130, "job2", "b", [1, 2], { host: "m2" }),
+  ]);
+  expect(startsOf("job2")).toHaveLength(1);
+});
+
+test("a queue that arrives during a notice leaves the quota of the run that gave it", async () => {
+  const { startsOf, kills } = await outcome([2, 8], 120, [
+    submit(60, "run2", "b", [1, 2], { gpus: 1 }),
+    submit(70, "run1", "b", [ENDLESS, 1], { host: "m1" }),
+  ]);
+  expect([startsOf("run2").length, startsOf("run1").length, kills]).toEqual([1, 3, 1]);
+});
+
+test("a run that is not its team's first keeps its quota during the notice too", async () => {
+  const { startsOf, kills } = await outcome([2, 8, 1], 120, [
+    submit(5, "run3", "c", [1, 1], { host: "m2" }),
+    submit(20, "run4", "b", [1, 1], { host: "m2" }),
+    submit(60, "run2", "b", [1, 2], { host: "m0" }),
+    submit(70, "job1", "b", [ENDLESS, 1], { host: "m1" }),
+  ]);
+  expect([startsOf("run2").length, kills]).toEqual([1, 1]);
+});
+
+test.each([
+  ["waits for its team's own task", 4, []],
+  [
+    "gets room during the notice",
+    5,
+    [submit(5, "run4", "c", [1, 1], { host: "m1" }), { at: 145, type: "cancel", name: "run4" }],
+  ],
+])("a run preempts with the quota of a later job that %s", async (_, cpus, more) => {
+  const { startsOf } = await outcome([4, cpus], 200, [
+    submit(5, "run3", "c", [1, 2], { host: "m0" }),
+    submit(5, "run1", "b", [1, 2], { host: "m1" }),
+    ...more,
+    submit(20, "job5", "b", [1, 3], { host: "m1" }),
+    submit(130, "run2", "b", [1, 2], { gpus: 1 }),
+  ]);
+  expect([startsOf("run2").length, startsOf("job5").length]).toEqual([1, 0]);
+});
+
+test("why names the quota that earlier work needs", async () => {
+  const { history } = await outcome([2, 8, 2], 100, [
+    submit(5, "run3", "c", [1, 2], { host: "m2" }),
+    submit(20, "run4", "b", [1, 2], { host: "m2" }),
+    submit(30, "run1", "b", [5, 1], { host: "m1" }),
+  ]);
+  const said = JSON.stringify(history).split("Earlier work of the team needs 2 cpus of the quota");
+  expect(said.length).toBeGreaterThan(1);
+});
