@@ -90,3 +90,18 @@ test("why names the quota that earlier work needs", async () => {
   const said = JSON.stringify(history).split("Earlier work of the team needs 2 cpus of the quota");
   expect(said.length).toBeGreaterThan(1);
 });
+
+test("a person's queue leaves the limit to a run that preempts, until that is canceled", async () => {
+  const actions = [
+    { at: 0, type: "personLimit", role: "b", value: 4 },
+    submit(60, "run2", "b", [1, 2], { gpus: 1 }),
+    submit(70, "run1", "b", [ENDLESS, 1], { host: "m1" }),
+  ];
+  const served = await outcome([2, 8], 120, actions);
+  expect([served.startsOf("run2").length, served.startsOf("run1").length]).toEqual([1, 2]);
+  const canceled = await outcome([2, 8], 85, [
+    ...actions,
+    { at: 80, type: "cancel", name: "run2" },
+  ]);
+  expect(canceled.startsOf("run1")).toHaveLength(4);
+});

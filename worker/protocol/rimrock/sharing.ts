@@ -65,6 +65,7 @@ export interface OfferTerms {
   readonly person_limit?: Readonly<Record<string, number>>;
   readonly fleet?: FleetTerms;
   readonly wanted_by_others?: boolean;
+  readonly preempting?: Readonly<Record<string, number>>;
 }
 
 /** `rimrock.sharing.FleetTerms` */

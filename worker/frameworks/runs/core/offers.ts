@@ -51,8 +51,15 @@ export function hearAllTerms(turn: TermsTurn, event: OtherEvent): void {
 /** Stores the settings that the master sends with each offer. */
 export function hearTerms(turn: TermsTurn, offers: readonly mesos.Offer[]): void {
   const { state, nowMs, hasAllTerms } = turn;
-  if (hasAllTerms) return;
   const latest = new Map(offers.map((it) => [it.allocation_info?.role ?? "*", it.rimrock_terms]));
+  for (const [role, terms] of latest) {
+    const preempting = Object.entries(terms?.preempting ?? {}).flatMap(([claimId, count]) => {
+      const run = state.runs.get(claimId.slice(runClaimId("").length));
+      return run ? { run, count } : [];
+    });
+    state.personLimits.setPreempting(role, preempting);
+  }
+  if (hasAllTerms) return;
   for (const [role, terms] of latest) state.personLimits.set(role, terms?.person_limit);
   const last = offers.at(-1);
   if (last) state.pastUse.setHalfLife(last.rimrock_terms?.half_life_seconds, nowMs);
@@ -239,6 +246,7 @@ function requestOf(turn: RunsTurn, run: RunRow, most: number): LaunchRequest | u
         ? takeOverdue(turn, run, gang ?? [placement])
         : defined(pending.next().value, "an instance waits");
       if (instance === undefined) return undefined;
+      state.personLimits.noteLaunch(run);
       definition ??= state.definitionOf(run);
       members ??= gang && new Members(definition, gang, { ...run, newSecret });
       const index = instance.number - 1;

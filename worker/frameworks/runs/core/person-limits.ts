@@ -21,15 +21,25 @@ interface LimitRow extends Row {
 export type OverLimit = { readonly name: string; readonly limit: number } & (
   | { readonly type: "TOO_LARGE"; readonly needed: number }
   | { readonly type: "AT_LIMIT"; readonly needed: number; readonly used: number }
-  | { readonly type: "BEHIND"; readonly runId: string }
+  | { readonly type: "BEHIND" | "BEHIND_PREEMPTION"; readonly runId: string }
 );
+
+/** A run for which tasks are being stopped, so that so many of its instances can start. */
+interface Preempting {
+  readonly run: RunRow;
+  count: number;
+}
 
 export class PersonLimits {
   readonly #tables: Tables;
   readonly #people: People;
   readonly #rows: Table<LimitRow>;
+  /** By role, from its latest offer. It is not stored, because only an offer can start a run. */
+  readonly #preempting = new Map<string, readonly Preempting[]>();
+  readonly #isWaiting: (run: RunRow) => boolean;
 
-  constructor(tables: Tables, people: People) {
+  constructor(tables: Tables, people: People, isWaiting: (run: RunRow) => boolean) {
+    this.#isWaiting = isWaiting;
     this.#tables = tables;
     this.#people = people;
     this.#rows = tables.open<LimitRow>("person_limit", ({ role }) => role);
@@ -50,6 +60,16 @@ export class PersonLimits {
       this.#rows.put({ seq: row?.seq ?? this.#tables.newSeq(), role, limit });
   }
 
+  /** The person's other runs leave these their part, or the tasks would be stopped in vain. */
+  setPreempting(role: string, runs: readonly Preempting[]): void {
+    if (runs.length === 0) this.#preempting.delete(role);
+    else this.#preempting.set(role, runs);
+  }
+
+  noteLaunch({ id, role }: RunRow): void {
+    for (const it of this.#preempting.get(role) ?? []) if (it.run.id === id) it.count--;
+  }
+
   /** Call this at the end of each step. Offers declined at the limit may suit again. */
   reviveFreed(session: Session, isWaiting: (role: string) => boolean): void {
     for (const role of this.#people.freedRoles)
@@ -60,8 +80,8 @@ export class PersonLimits {
   /** How many more instances of this size the run's person may start, after `planned` amounts. */
   roomFor(run: RunRow, planned?: ReadonlyMap<string, number>): number {
     const rooms = this.#limited(run).map(
-      ({ name, limit, used, each }) =>
-        (limit - used - (planned ? countedOf(planned, name) : 0)) / each,
+      ({ name, limit, used, each, kept }) =>
+        (limit - used - kept - (planned ? countedOf(planned, name) : 0)) / each,
     );
     return Math.max(0, Math.floor(Math.min(...rooms)));
   }
@@ -85,7 +105,10 @@ export class PersonLimits {
       const reached = limited.filter(({ each, limit, used }) => used + count * each > limit);
       // Otherwise the person's smaller runs would take whatever their ended ones leave.
       const awaited = limited.find((it) => firsts.has(keyOf(it)));
-      const cause = tooLarge ?? reached[0] ?? awaited;
+      const crowded = limited.find(
+        ({ each, limit, used, kept }) => used + kept + count * each > limit,
+      );
+      const cause = tooLarge ?? reached[0] ?? awaited ?? crowded;
       if (cause === undefined) continue;
       const facts = { name: cause.name, limit: cause.limit / 1_000 };
       const needed = (count * cause.each) / 1_000;
@@ -93,7 +116,12 @@ export class PersonLimits {
       else if (reached.length > 0) {
         found.set(run.id, { type: "AT_LIMIT", ...facts, needed, used: cause.used / 1_000 });
         for (const key of reached.map(keyOf)) firsts.set(key, firsts.get(key) ?? run.id);
-      } else found.set(run.id, { type: "BEHIND", ...facts, runId: firsts.get(keyOf(cause)) ?? "" });
+      } else if (awaited)
+        found.set(run.id, { type: "BEHIND", ...facts, runId: firsts.get(keyOf(cause)) ?? "" });
+      else {
+        const runId = this.#preemptingBeside(run)[0]?.run.id ?? "";
+        found.set(run.id, { type: "BEHIND_PREEMPTION", ...facts, runId });
+      }
     }
     return found;
   }
@@ -104,8 +132,20 @@ export class PersonLimits {
       const each = countedOf(amountsOf(run), name);
       const person = this.#people.get(personKey(run));
       const used = person ? countedOf(person.amounts, name) : 0;
-      return each === 0 ? [] : { name, limit: Math.round(1_000 * limit), used, each };
+      const kept = this.#preemptingBeside(run).reduce(
+        (sum, it) => sum + it.count * countedOf(amountsOf(it.run), name),
+        0,
+      );
+      return each === 0 ? [] : { name, limit: Math.round(1_000 * limit), used, kept, each };
     });
+  }
+
+  /** The person's runs that preempt, unless this is one of them. */
+  #preemptingBeside(run: RunRow): readonly Preempting[] {
+    const own = (this.#preempting.get(run.role) ?? []).filter(
+      (it) => it.count > 0 && personKey(it.run) === personKey(run) && this.#isWaiting(it.run),
+    );
+    return own.some((it) => it.run.id === run.id) ? [] : own;
   }
 }
 
@@ -114,6 +154,8 @@ interface Limited {
   readonly name: string;
   readonly limit: number;
   readonly used: number;
+  /** For the person's other runs that preempt. */
+  readonly kept: number;
   /** What one instance needs. */
   readonly each: number;
 }

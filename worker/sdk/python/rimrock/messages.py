@@ -1415,6 +1415,7 @@ class OfferTerms(TypedDict, total=False):
     person_limit: dict[str, float]
     fleet: FleetTerms
     wanted_by_others: bool
+    preempting: dict[str, float]
 
 
 class _Offer(TypedDict):
