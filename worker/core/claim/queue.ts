@@ -139,7 +139,7 @@ export function queueOf(state: MasterState, preemptor?: string): readonly ClaimR
           (replacesSibling(state, claim, { promised, others }) &&
             urgent.every((it) => isInGuaranteeTier(state, it))),
       ),
-      path: claim.role.split("/"),
+      path: claim.role.includes("/") ? claim.role.split("/") : [claim.role],
       priorities: prioritiesOf(state, claim.role),
       reclaimsAt: urgent.length > 0 ? Infinity : reclaimsAt,
       isOwedShare: reclaim !== undefined && isOwed(state, keyOf.claim(claim)),
@@ -193,6 +193,7 @@ function withPrecedence({ claims, tables }: MasterState, queue: Entry[]): readon
  * role, a mere right to reclaim gives none: each small task that ends gives that to its successor.
  */
 function isInEarlierTier(queue: readonly Entry[], other: Entry, own: Entry): boolean {
+  if (isPlain(other) && other.isAtLimit >= own.isAtLimit && isPlain(own)) return false;
   const depth = partingDepth(other.path, own.path);
   const isEarlier = (it: Entry): boolean => {
     const isColleague = it.claim.role === own.claim.role && !it.hasPreempted;
@@ -201,6 +202,12 @@ function isInEarlierTier(queue: readonly Entry[], other: Entry, own: Entry): boo
   if (!isEarlier(other)) return false;
   const before = other.isGpuFirst ? queue.slice(0, queue.indexOf(other)) : [];
   return before.every((it) => partingDepth(it.path, other.path) <= depth || isEarlier(it));
+}
+
+/** Most claims have no guarantee, priority, right to reclaim or GPUs, and need no comparison. */
+function isPlain(it: Entry): boolean {
+  const hasRight = it.isGuaranteed || it.isOwedShare || it.isGpuFirst || it.reclaimsAt < Infinity;
+  return !hasRight && !it.priorities.some(Boolean);
 }
 
 /** Orders each sibling's claims among themselves, and merges these lists without reordering one. */

@@ -34,7 +34,7 @@ export const keyOf: { readonly [T in TableName]: (row: Rows[T]) => string } = {
   operation: (row) => row.uuid,
   update: (row) => String(row.seq),
   command: (row) => String(row.seq),
-  claim: (row) => claimKey(row.frameworkId, row.id),
+  claim: rememberedKey,
   budget: (row) => claimKey(row.frameworkId, row.key),
   everyAgent: (row) => claimKey(row.frameworkId, row.id),
   keep: (row) => claimKey(row.frameworkId, row.id),
@@ -44,7 +44,7 @@ export const keyOf: { readonly [T in TableName]: (row: Rows[T]) => string } = {
   fleet: (row) => row.name,
   fleetMachine: (row) => row.name.toLowerCase(),
   demand: (row) => claimKey(row.frameworkId, row.id),
-  plan: (row) => claimKey(row.frameworkId, row.id),
+  plan: rememberedKey,
   hold: (row) => `${row.agentId}/${claimKey(row.frameworkId, row.claimId)}`,
   offer: (row) => row.id,
   inverseOffer: (row) => row.id,
@@ -70,6 +70,18 @@ export function taskKey(frameworkId: string, taskId: string): string {
 /** For a claim, its plan, and a budget. The last part may contain "/". */
 export function claimKey(frameworkId: string, id: string): string {
   return `${frameworkId}/${id}`;
+}
+
+/** Ordering a long queue looks up each claim many times, and a new string must be hashed again. */
+const claimKeys = new WeakMap<object, string>();
+
+function rememberedKey(row: Rows["claim" | "plan"]): string {
+  let key = claimKeys.get(row);
+  if (key === undefined) {
+    key = claimKey(row.frameworkId, row.id);
+    claimKeys.set(row, key);
+  }
+  return key;
 }
 
 /** A framework in one role. */
