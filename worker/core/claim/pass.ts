@@ -163,7 +163,7 @@ class Passer {
     const plans = this.#gaps.quota.plans();
     if (!this.#leavesQuota(places, plans)) return false;
     const displaced = places.flatMap((it) => this.#displacedFrom(it));
-    if (!this.#takeFromHolds(places)) return false;
+    if (!this.#takeFromHolds(places, plans)) return false;
     if (!moveHolds(turn, places)) return true;
     const lenders = [...plans, ...places.flatMap(({ gap }) => gap.needs)].filter((it) =>
       this.#canWait(it),
@@ -313,7 +313,7 @@ class Passer {
   }
 
   /** False, with the holds as they were, if quota does not cover the places. */
-  #takeFromHolds(places: readonly Place[]): boolean {
+  #takeFromHolds(places: readonly Place[], plans: readonly Due[]): boolean {
     const { state } = this.#turn;
     const { allocation, claims, tables } = state;
     const left = new Map<HoldRow, Resources>();
@@ -332,7 +332,7 @@ class Passer {
     const { role } = this.#fitter.claim;
     // `#leavesQuota` has checked the plans whose start is known.
     const isChosen = (key: string): boolean =>
-      key === this.#fitter.key || Boolean(claims.starts.get(key));
+      key === this.#fitter.key || plans.some((it) => it.key === key && it.atMs > 0);
     const allowed = withSetAside(state, { role, isChosen }, () =>
       allowedGrowth(this.#turn, { role, growth }, new Set()),
     );
