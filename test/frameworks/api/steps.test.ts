@@ -151,6 +151,15 @@ test("a new service does not start on the rollback of a step that found no room"
   expect(it.running()).toEqual(["db", "new", "v1"]);
 });
 
+test("a step that is rolled back stays completed beside a new service that ignores it", async () => {
+  const it = await deployed(withStep);
+  const constraints = [["hostname", "IS", it.task("db").agent.hostname]];
+  const step = { ...migrate({ deadlineSeconds: 30 }), cpus: 8, constraints };
+  await it.apply(db, step, withStep("v2")[2], app("new", { cmd: "new" }));
+  await it.cluster.advance(60_000);
+  expect((await it.get("migrate")).state).toBe("completed");
+});
+
 test("the step of `before` goes with the field, or with its service", async () => {
   for (const remove of [
     (it) => it.deploy(app("/shop/web")),

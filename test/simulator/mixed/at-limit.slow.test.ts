@@ -91,7 +91,7 @@ test("why names the quota that earlier work needs", async () => {
   expect(said.length).toBeGreaterThan(1);
 });
 
-test("a person's queue leaves the limit to a run that preempts, until that is canceled", async () => {
+test("a person's queue leaves the limit to a run that preempts, until that ends", async () => {
   const actions = [
     { at: 0, type: "personLimit", role: "b", value: 4 },
     submit(60, "run2", "b", [1, 2], { gpus: 1 }),
@@ -104,4 +104,18 @@ test("a person's queue leaves the limit to a run that preempts, until that is ca
     { at: 80, type: "cancel", name: "run2" },
   ]);
   expect(canceled.startsOf("run1")).toHaveLength(4);
+  const drain = { at: 75, type: "drain", name: "run0", lasts: 100 };
+  const drained = await outcome([2, 8], 100, [...actions, drain]);
+  expect(drained.startsOf("run1")).toHaveLength(4);
+});
+
+test("one notice serves a person's runs of one size, although an offer arrives meanwhile", async () => {
+  const { history } = await outcome([2, 4, 1], 100, [
+    { at: 0, type: "personLimit", role: "b", value: 4 },
+    submit(6, "run1", "a", [4, 1], { host: "m1", usesNotice: true }),
+    submit(6, "run2", "c", [1, 1], { host: "m2" }),
+    ...[3, 4, 5, 6].map((n) => submit(60, `run${n}`, "b", [1, 1], { host: "m1" })),
+    { at: 70, type: "cancel", name: "run2" },
+  ]);
+  expect(history.tasks.filter(({ name }) => /^run[3-6]/.test(name))).toHaveLength(4);
 });

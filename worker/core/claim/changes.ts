@@ -1,10 +1,12 @@
 /** Reads a turn's Changes, and puts on the planner's agenda what they affect. */
 
+import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import type { AgentId } from "../../protocol/ids.ts";
 import { contains } from "../../resources/algebra.ts";
 import type { Change } from "../../std/table.ts";
 import { holdsResources } from "../facts/task.ts";
-import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
+import { sendPeopleTerms } from "../framework/built-in.ts";
+import type { ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
 import { preemptorOf } from "../state/index.ts";
 import type { FrameworkRow, OfferRow, Rows, TableName, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -40,6 +42,7 @@ const noters: { readonly [T in TableName]?: Noter<Rows[T]> } = {
   task: taskChanged,
   offer: offerChanged,
   framework: frameworkChanged,
+  plan: planChanged,
   executor(turn, before, after) {
     const { state } = turn;
     if (after === undefined) retryPaused(turn);
@@ -125,6 +128,16 @@ function claimChanged({ state }: Turn, before?: ClaimRow, after?: ClaimRow): voi
   claims.toSurvey.add(key);
 }
 
+/** The runs framework keeps a person's limit for a run that preempts, until it hears otherwise. */
+function planChanged(turn: Turn, before?: PlanRow, after?: PlanRow): void {
+  if (!before?.isOwed || !after || after.isOwed || after.served > before.served) return;
+  const { claim, framework, role } = turn.state.tables;
+  const owner = framework.get(after.frameworkId);
+  const isLimited = role.get(claim.get(keyOf.plan(after))?.role ?? "")?.personLimit !== undefined;
+  if (isLimited && owner && builtInOfPrincipal(owner.principal) === "runs")
+    sendPeopleTerms(turn, owner);
+}
+
 function shapeOf(claim: ClaimRow): string {
   const { resources, perAgent, together, constraints, agents, avoidedAgents } = claim;
   const where = [constraints, agents, avoidedAgents, claim.abilities, claim.limitMs];
@@ -152,7 +165,7 @@ function taskChanged(turn: Turn, before?: TaskRow, after?: TaskRow): void {
   );
   if (row === undefined || old === now) return;
   const victim = before?.preemption ? before : row;
-  if (victim.preemption) noteVictim(state, victim);
+  if (victim.preemption) noteVictim(state, victim, { hasEnded: now === 0 });
   if (old === 0) noteColleague(state, row);
   // The claim's holds are filled first, or the hold of the victim's successor would get the quota.
   if (now === 0 && before?.preemption?.isForQuota)

@@ -39,6 +39,8 @@ const QUOTA_VICTIMS_MAX = 100;
 const PROMPT_EVICTIONS = 3;
 const FIRST_WAIT_MS = 1_000;
 const WAIT_MAX_MS = 60_000;
+/** Evicting gives a claim no right to the quota of its team's other claims. */
+const horizon = "IN_ORDER";
 
 export function evictFor(turn: Turn, claim: ClaimRow): void {
   const { state, nowMs } = turn;
@@ -58,13 +60,13 @@ export function evictFor(turn: Turn, claim: ClaimRow): void {
   if (claim.together && (claims.starts.get(key) ?? Infinity) > nowMs) return;
   // A hold needs room and quota at once. Freed before the other, either would go back to spare
   // work.
-  const isBounded = !isCoveredByQuota(state, claim, { count: Infinity });
+  const isBounded = !isCoveredByQuota(state, claim, { count: Infinity, horizon });
   const leaving = allocation.hasQuota() ? index.victims().filter(holdsResources) : [];
   const awaited = leaving.filter((it) => isSpareWork(it) || it.preemption?.isForQuota);
   if (isBounded && awaited.some((it) => preemptorOf(it) === key)) return;
   // The claim's own offers count toward its quota only once their tasks are launched.
   const { offered = 0 } = tables.plan.get(key) ?? {};
-  if (offered > 0 && !isCoveredByQuota(state, claim, { count: offered + waiting })) return;
+  if (offered > 0 && !isCoveredByQuota(state, claim, { count: offered + waiting, horizon })) return;
   const fitter = new Fitter(state, claim);
   // The claim may yet lose what it holds on an agent with a contest.
   const choices = blocked
@@ -86,9 +88,9 @@ export function evictFor(turn: Turn, claim: ClaimRow): void {
     const enough = withQuota(state, claim, { count, victims });
     // More instances would need more quota still, and each search reads every task on spare CPUs.
     if (enough === undefined) return;
-    // Spare work ends at once, so the claim needs its quota now, not after other claims' notices.
+    // Quota that a notice frees comes too late, since spare work ends at once.
     const meanwhile = { count, victims: [...evicted, ...enough], horizon: "NOW" } as const;
-    if (!isCoveredByQuota(state, claim, meanwhile)) return;
+    if (leaving.length > 0 && !isCoveredByQuota(state, claim, meanwhile)) return;
     // Otherwise the policy might give the room back to the queue that was stopped for the claim.
     if (enough.length > 0) {
       const isForQuota = !isCoveredByQuota(state, claim, { count, horizon: "NOW" });
@@ -143,7 +145,7 @@ function grow(turn: Turn, claim: ClaimRow): void {
   const agentIds = [...new Set(openings.map(({ agentId }) => agentId))];
   const victims = allocation.hasQuota() ? agentIds.flatMap((id) => stayingUnits(state, id)) : [];
   const part = Math.ceil(countOf(openings) / (others.length + 1));
-  let count = Math.min(most, part, countWithinQuota(state, claim, victims));
+  let count = Math.min(most, part, countWithinQuota(state, claim, victims, horizon));
   // In a later tier of the queue, the claim could lose the room of its first victims.
   const tierOf = (it: ClaimRow) => `${ranksAsGuaranteed(state, it)} ${!reclaimingOf(state, it)}`;
   while (count > claim.count && tierOf(withCount(count)) !== tierOf(claim)) count >>= 1;
@@ -162,7 +164,7 @@ export function gainsByEvicting(turn: Turn, claim: ClaimRow, agentId: AgentId): 
   return (
     victims.length > 0 &&
     !keepsDeclining(turn, claim) &&
-    isCoveredByQuota(state, claim, { count: 1, victims })
+    isCoveredByQuota(state, claim, { count: 1, victims, horizon })
   );
 }
 
@@ -176,7 +178,7 @@ function withQuota(
   { count, victims }: { readonly count: number; readonly victims: readonly Members[] },
 ): readonly Members[] | undefined {
   const isEnough = (more: readonly Members[]): boolean =>
-    isCoveredByQuota(state, claim, { count, victims: [...victims, ...more] });
+    isCoveredByQuota(state, claim, { count, victims: [...victims, ...more], horizon });
   if (isEnough([])) return victims;
   const chosen = new Set(victims.flatMap(({ members }) => members));
   const tasks = [...state.index.spareKeys]

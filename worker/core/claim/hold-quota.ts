@@ -135,14 +135,14 @@ export function displacesInVain(
     if (instancesOf(own.filter((it) => it.readyMs !== 0 || holds.includes(it))) > free) return true;
   }
   if (ready.length === 0 || !state.allocation.hasQuota()) return false;
-  const isCovered = (it: ClaimRow, horizon: "NOW" | "LATER"): boolean => {
+  const isCovered = (it: ClaimRow, horizon: "NOW" | "IN_ORDER"): boolean => {
     state.claims.work -= (state.tables.hold.size + state.tables.offer.size) >> 2;
     return isCoveredByQuota(state, it, { count: unitOf(it), horizon });
   };
   if (isCovered(claim, "NOW")) return false;
   // If the others lack quota too, only the move can bring enough of it together.
   const others = ready.flatMap((it) => state.tables.claim.get(it) ?? []);
-  return others.some((it) => isCovered(it, "NOW") || isCovered(it, "LATER"));
+  return others.some((it) => isCovered(it, "NOW") || isCovered(it, "IN_ORDER"));
 }
 
 /** Whether the hold has room for an instance, or for all of its gang's members on the agent. */

@@ -29,7 +29,7 @@ export function mayLackQuota(
     .flatMap((hold) => blockersOf(state, hold))
     .filter((it) => endMsOf(state, it) <= startMs);
   const victims = blockers.flatMap((it) => (it.preemption ? [] : membersOf(state, [it])));
-  if (!isCoveredByQuota(state, claim, { count, victims })) return true;
+  if (!isCoveredByQuota(state, claim, { count, victims, horizon: "IN_ORDER" })) return true;
   const ending = [...new Set([...blockers, ...index.victims(key)])];
   const sure = countedIn(state, [...holds, ...ending.filter((it) => topRole(it.role) === team)]);
   const others = tables.claim

@@ -40,9 +40,10 @@ export interface Allowance {
 
 /**
  * NOW: while the tasks that have a notice still run. LATER: when they have ended, and the other
- * claims have used what they preempt for.
+ * claims have used what they preempt for. The claim has then preempted too, and so takes quota from
+ * its team's waiting claims. IN_ORDER: as LATER, but for a claim that gives no notice.
  */
-type Horizon = "NOW" | "LATER";
+type Horizon = "NOW" | "LATER" | "IN_ORDER";
 
 /** Once `more` have gone. */
 function allowancesOf(
@@ -74,7 +75,7 @@ export function leftByLimit(
 ): Quantities {
   const top = topRole(claim.role);
   const isOwn = (role: string): boolean => topRole(role) === top;
-  const isAwaited = (key: string): boolean => horizon === "LATER" && state.index.hasVictims(key);
+  const isAwaited = (key: string): boolean => horizon !== "NOW" && state.index.hasVictims(key);
   const freed = countedIn(
     state,
     gone.filter(({ role }) => isOwn(role)),
@@ -137,7 +138,7 @@ export function leftByLimit(
 function isLeft(state: MasterState, claim: ClaimRow, other: string, horizon: Horizon): boolean {
   if (!leavesSetAside(state, claim, other)) return false;
   const { role = "" } = state.tables.claim.get(other) ?? {};
-  return horizon === "NOW" || isOwed(state, other) || outranks(state, role, claim.role);
+  return horizon !== "LATER" || isOwed(state, other) || outranks(state, role, claim.role);
 }
 
 /** What other teams' guarantees leave for the claim, of the kinds of which they keep any. */
@@ -173,7 +174,7 @@ function surplusOf(
     const holders = new Set([claim, ...others].map(keyOf.claim));
     const held = sum([...holders].flatMap((key) => index.holdsOfClaim(key)));
     const awaited = quantityOf(
-      awaitedBeside(state, claim, () => horizon === "LATER"),
+      awaitedBeside(state, claim, () => horizon !== "NOW"),
       kind,
     );
     const freed = { thousandths: sum(gone.filter(freesHeadroom)) + sum(offers), role: claim.role };
@@ -241,9 +242,10 @@ export function countWithinQuota(
   state: MasterState,
   claim: ClaimRow,
   victims: readonly Members[],
+  horizon?: Horizon,
 ): number {
   const size = countedSizeOf(state, claim);
-  const counts = allowancesOf(state, claim, victims.flatMap(rowsOf)).flatMap(({ left }) =>
+  const counts = allowancesOf(state, claim, victims.flatMap(rowsOf), horizon).flatMap(({ left }) =>
     Object.entries(left).map(([kind, it]) => Math.floor(it / quantityOf(size, kind))),
   );
   return Math.min(...counts);

@@ -29,7 +29,6 @@ import type { Turn } from "../state/turn.ts";
 import { lastEndOf } from "./blockers.ts";
 import { Entitlement } from "./candidates.ts";
 import { creditOf } from "./kept-quota.ts";
-import { neededBy } from "./place.ts";
 import { STALL_MS } from "./plans.ts";
 import { areRelated, clientsAhead, ORDER_WORK } from "./precedence.ts";
 import { isBefore, meteredOf } from "./quota.ts";
@@ -65,9 +64,15 @@ export function reviewSetAside(
 }
 
 /** Call it when a victim has got its notice or has ended. Either changes what its claim is owed. */
-export function noteVictim(state: MasterState, victim: TaskRow): void {
+export function noteVictim(
+  state: MasterState,
+  victim: TaskRow,
+  { hasEnded }: { readonly hasEnded: boolean },
+): void {
   const claim = state.tables.claim.get(preemptorOf(victim));
-  if (claim && !isEmptyQuantities(limitsOf(state, claim))) state.claims.queueChanged();
+  if (claim === undefined || isEmptyQuantities(limitsOf(state, claim))) return;
+  // In a large cluster, the other victims' ends wait for the next regular ordering.
+  if (!hasEnded || !state.index.hasVictims(keyOf.claim(claim))) state.claims.queueChanged();
 }
 
 function limitsOf({ tables }: MasterState, { role }: ClaimRow): Quantities {
@@ -81,8 +86,8 @@ function limitsOf({ tables }: MasterState, { role }: ClaimRow): Quantities {
 function mayGetPlan(state: MasterState, claim: ClaimRow): boolean {
   const { atLimit, tried } = state.claims;
   const key = keyOf.claim(claim);
-  const { obstacle, setAside } = state.tables.plan.get(key) ?? {};
-  if (obstacle?.type !== "NO_ROOM" || neededBy(state, claim) === 0) return false;
+  const { obstacle, setAside, offered = 0, served = 0 } = state.tables.plan.get(key) ?? {};
+  if (obstacle?.type !== "NO_ROOM" || offered + served > 0) return false;
   return atLimit.has(key) || (setAside !== undefined && !tried.has(key));
 }
 
@@ -157,13 +162,13 @@ export function setAsideIn(
     .reduce(addQuantities, {});
 }
 
-/** Whether the claim must leave what is set aside for the other. A lost instance never must. */
+/** Whether the claim must leave the other's quota. A lost instance's replacement may use it. */
 export function leavesSetAside(state: MasterState, claim: ClaimRow, other: string): boolean {
   const key = keyOf.claim(claim);
   return other !== key && !isBefore(state, key, other) && !creditOf(state, claim);
 }
 
-/** During `act`, which may be repeated, the role's team may also use what is set aside for the chosen claims. */
+/** During `act`, which may be repeated, the team may use the chosen claims' quota. */
 export function withSetAside<T>(
   state: MasterState,
   { role, isChosen }: { readonly role: string; readonly isChosen: (key: string) => boolean },
@@ -173,7 +178,7 @@ export function withSetAside<T>(
   const usable = setAsideIn(state, team, isChosen);
   const result =
     quota && !isEmptyQuantities(usable) ? quota.withSetAside(team, usable, act) : act();
-  // What `act` has taken from a sibling's hold has been set aside again.
+  // If `act` has emptied a sibling's hold, more is set aside for that sibling, so it runs again.
   const isSettled = containsQuantities(usable, setAsideIn(state, team, isChosen));
   return isSettled ? result : withSetAside(state, { role, isChosen }, act);
 }

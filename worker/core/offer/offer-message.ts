@@ -109,9 +109,9 @@ function withPeople(
   if (halfLifeMs === undefined && limit === undefined) return message;
   const amounts = Object.entries(limit ?? {}).map(([name, it]) => [name, it / 1_000]);
   const preempting = (limit ? index.claimsOfFramework(framework.id) : [])
-    .filter((it) => it.role === role)
+    .filter((it) => it.role === role && tables.plan.get(keyOf.claim(it))?.isOwed)
     .filter((it) => index.hasVictims(keyOf.claim(it)) || isOwed(state, keyOf.claim(it)))
-    .map(({ id, count }) => [id, count]);
+    .map((it) => [it.id, Math.max(0, it.count - (tables.plan.get(keyOf.claim(it))?.served ?? 0))]);
   const terms = {
     ...(preempting.length > 0 && { preempting: Object.fromEntries(preempting) }),
     ...(halfLifeMs && { half_life_seconds: halfLifeMs / 1_000 }),

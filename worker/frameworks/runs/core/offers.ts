@@ -43,6 +43,8 @@ export function hearAllTerms(turn: TermsTurn, event: OtherEvent): void {
     if (state.personLimits.of(role) && state.roles.get(role)?.waiting.size)
       state.session.revive(role);
     state.personLimits.set(role, terms.get(role)?.person_limit);
+    // A preemption may have been given up. The next offer lists the others again.
+    state.personLimits.setPreempting(role, []);
   }
   state.pastUse.setHalfLife(terms.get("*")?.half_life_seconds, nowMs);
   turn.hasAllTerms = true;

@@ -5,6 +5,7 @@
 
 import { isSameJson } from "../../../std/plain-json.ts";
 import type { Row, Table } from "../../../std/table.ts";
+import { shapeOf } from "../../core/pending.ts";
 import type { Session } from "../../core/session.ts";
 import type { Tables } from "../../core/tables.ts";
 import { amountsOf, countedOf, type People, personKey } from "./people.ts";
@@ -66,8 +67,8 @@ export class PersonLimits {
     else this.#preempting.set(role, runs);
   }
 
-  noteLaunch({ id, role }: RunRow): void {
-    for (const it of this.#preempting.get(role) ?? []) if (it.run.id === id) it.count--;
+  noteLaunch(run: RunRow): void {
+    for (const it of this.#preempting.get(run.role) ?? []) if (standsFor(it.run, run)) it.count--;
   }
 
   /** Call this at the end of each step. Offers declined at the limit may suit again. */
@@ -140,13 +141,18 @@ export class PersonLimits {
     });
   }
 
-  /** The person's runs that preempt, unless this is one of them. */
+  /** The person's runs that preempt, unless one of them does so for this run too. */
   #preemptingBeside(run: RunRow): readonly Preempting[] {
     const own = (this.#preempting.get(run.role) ?? []).filter(
       (it) => it.count > 0 && personKey(it.run) === personKey(run) && this.#isWaiting(it.run),
     );
-    return own.some((it) => it.run.id === run.id) ? [] : own;
+    return own.some((it) => standsFor(it.run, run)) ? [] : own;
   }
+}
+
+/** A claim counts the waiting instances of all runs of its size. */
+function standsFor(claimant: RunRow, run: RunRow): boolean {
+  return personKey(claimant) === personKey(run) && shapeOf(claimant.needs) === shapeOf(run.needs);
 }
 
 /** In thousandths. */

@@ -7,7 +7,7 @@ import { awaitedBy, deployedBefore } from "../../model/dependencies.ts";
 import { changeKind } from "../../model/difference.ts";
 import { conditionsOf } from "../../model/lifecycle.ts";
 import { beforeIdOf } from "../../model/steps.ts";
-import { changedTree, type TreeChange } from "../../model/tree.ts";
+import { changedTree, type Tree, type TreeChange } from "../../model/tree.ts";
 import { hasFailed, runStateOf } from "../instances/steps.ts";
 import type { Action, Deployment } from "../rows.ts";
 import {
@@ -28,8 +28,7 @@ export function unmetDependency(state: State, id: string): string | undefined {
   const unmet = unmetCondition(state, id);
   if (unmet) return unmet.id;
   const tree = treeOf(state);
-  const ids = new Set(deployedBefore(id, tree));
-  for (const each of ids) if (tree.group(each)) for (const it of awaitedBy(each, tree)) ids.add(it);
+  const ids = withMembers(tree, deployedBefore(id, tree));
   // Stopping the dependency that failed does not make it ready, but a step can be skipped.
   const known = state.services.get(state.targets.get(id)?.awaits ?? "");
   if (known && ids.has(known.id) && instancesOf(known.spec) === 0 && !known.spec.rimrock.step)
@@ -48,6 +47,18 @@ export function unmetDependency(state: State, id: string): string | undefined {
       (each) =>
         (isUnfinished(state, each) || isFailed(each)) && !(lock && lockOf(state, each) === lock),
     );
+}
+
+/** What comes directly before the service, with the members of the groups among that. */
+export function awaitedServices(state: State, id: string): ReadonlySet<string> {
+  const tree = treeOf(state);
+  return withMembers(tree, awaitedBy(id, tree));
+}
+
+function withMembers(tree: Tree, awaited: readonly string[]): ReadonlySet<string> {
+  const ids = new Set(awaited);
+  for (const each of ids) if (tree.group(each)) for (const it of awaitedBy(each, tree)) ids.add(it);
+  return ids;
 }
 
 function isUnfinished({ services, targets }: State, id: string): boolean {

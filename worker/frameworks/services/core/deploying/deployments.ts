@@ -24,7 +24,7 @@ import {
 import { announce, notify, type Turn } from "../turn.ts";
 import { killOrphanedTasks } from "../volume-store/orphaned-tasks.ts";
 import { destroyCopy } from "../volume-store/transitions.ts";
-import { keepsOrder, unmetDependency } from "./awaited.ts";
+import { awaitedServices, keepsOrder, unmetDependency } from "./awaited.ts";
 import { recordDeployment } from "./history.ts";
 import { isUpdatedWriter } from "./newer-data.ts";
 import { type ChangePlan, hasOutdated } from "./plan.ts";
@@ -100,7 +100,8 @@ export function endDeployment(
   recordDeployment(state, past);
   notify(turn, row.scopes, { type: "DEPLOYMENT_ENDED", deployment: past });
   const later = new Set(affectedIds({ steps: row.steps.slice(row.step + 1) }));
-  const leavesSome = affectedIds(row).some((id) => !takenOver.has(id));
+  const staying = ending.rolledBackBy ? affectedIds(row).filter((id) => !takenOver.has(id)) : [];
+  const needed = new Set(staying.flatMap((id) => [id, ...awaitedServices(state, id)]));
   for (const id of affectedIds(row)) {
     const target = state.targets.get(id);
     const service = state.services.get(id);
@@ -118,7 +119,7 @@ export function endDeployment(
     // A new step must not run for services that have returned to their old versions. If the step
     // is rolled back itself, it must still hold back those that stay new.
     const step =
-      ending.rolledBackBy && successor && leavesSome
+      successor && needed.has(id) && state.targets.has(id)
         ? entryBefore<Definition>(state.cold.definitions, id, successor.version)
         : undefined;
     if (step && runStateOf(step, target) === "DUE")
