@@ -217,6 +217,17 @@ export const EXAMPLES = {
       submit(40, "run4", "a", [ENDLESS, 1]),
     ],
   ),
+  "a run preempts nothing while the kill of the spare task that has its quota is lost": {
+    ...example([4, 4, 4, { cpus: 8, gpus: 4 }, { cpus: 4, shares: 4 }], 120, [
+      ...[priority("b"), notice("a"), quota("b", { guarantee: 2, lends: true, limit: 4 })],
+      submit(20, "job0", "b", [1, 1], spare),
+      submit(30, "run1", "b", [ENDLESS, 1]),
+      submit(35, "run2", "a", [2, 1], { gpus: 1 }),
+      { at: 35, type: "lostCalls", chance: 0.2, lasts: 10 },
+      submit(40, "run3", "a", [ENDLESS, 1]),
+    ]),
+    seed: 133312,
+  },
   "a claim without quota leaves another the room that it has evicted for": example([4, 4, 3], 150, [
     ...[quota("b", { limit: 4 }), priority("b")],
     submit(5, "run0", "b", [1, 3], { host: "m2" }),
