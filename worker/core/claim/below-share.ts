@@ -2,7 +2,7 @@
 
 import { groupsOf } from "../../std/groups.ts";
 import { feasibleClaims } from "../share/fair-shares.ts";
-import { gapOf } from "../share/reclaim.ts";
+import { fitsFairShare, gapOf } from "../share/reclaim.ts";
 import type { BelowShareRow } from "../state/share-rows.ts";
 import { newSeq } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
@@ -25,13 +25,14 @@ export function reviewBelowShare({ state, nowMs }: Turn): void {
   const claiming = new Set<string>();
   for (const own of groupsOf(waiting, ({ role }) => role)) {
     const role = own[0]?.role ?? "";
-    claiming.add(role);
     claims.work -= ROLE_WORK;
+    const known = tables.belowDue.get(role);
     if (afterMs === undefined || !own.some((claim) => gapOf(state, claim))) {
-      tables.belowDue.delete(role);
+      // Its rival may be at its due only between two tasks, so the row lapses a little later.
+      if (known && !own.some((claim) => fitsFairShare(state, claim))) tables.belowDue.delete(role);
       continue;
     }
-    const known = tables.belowDue.get(role);
+    claiming.add(role);
     const { seq = newSeq(state), sinceMs = nowMs } = known ?? {};
     const isReclaiming = nowMs >= sinceMs + afterMs;
     const dueMs = isReclaiming ? undefined : sinceMs + afterMs;

@@ -109,6 +109,11 @@ function chosenDepthOf(state: MasterState, { frameworkId, id }: Claiming): numbe
   return isUnderWay ? claims.precedences.get(key)?.reclaimsAt : undefined;
 }
 
+/** Whether an instance fits into the role's fair share, even if no task could be reclaimed. */
+export function fitsFairShare(state: MasterState, claim: Claiming): boolean {
+  return new Reclaim(state, claim, 0).instances >= (claim.together ? claim.count : 1);
+}
+
 export class Reclaim {
   /** How many instances fit into the role's fair share. */
   readonly instances: number;
