@@ -228,6 +228,17 @@ export const EXAMPLES = {
     ]),
     seed: 133312,
   },
+  "no task is stopped whose team would take a needed part back for its guarantee": example(
+    [5, 1.5, 1.5],
+    400,
+    [
+      ...[quota("a", { guarantee: 4 }), priority("b"), notice("a"), priority("a/x")],
+      submit(5, "run0", "a", [3, 1], { host: "m0" }),
+      submit(6, "run1", "a/x", [1, 2], { usesNotice: true }),
+      submit(10, "job2", "a", [1, 1], { host: "m0" }),
+      submit(20, "run3", "b", [1, 2], { host: "m0" }),
+    ],
+  ),
   "a claim without quota leaves another the room that it has evicted for": example([4, 4, 3], 150, [
     ...[quota("b", { limit: 4 }), priority("b")],
     submit(5, "run0", "b", [1, 3], { host: "m2" }),

@@ -334,12 +334,15 @@ export function* judgeVictims(moments: Moments) {
     const isSplit = victim.kind === "gang" && members.length < victim.instances;
     if (isSplit && near.some((it) => "lasts" in it)) continue;
     const text = `${victim.name} was stopped on ${victim.machine} at ${victim.end} s`;
-    // Work on other machines has gained the victim's quota, or has found room during the notice.
+    // Work on other machines may have gained the victim's quota, or found room during the notice.
+    // But a queue under a limit may have taken the quota of the work that preempted.
     const hasGuarantees = last.all("quota").some(({ guarantee }) => guarantee);
     const after = new Moment(last.history, victim.end + 1);
     const isFreedFor = (it: Placed) =>
       hasGuarantees ||
       teamOf(it) === teamOf(victim) ||
+      after.allowance(it) === Infinity ||
+      Math.abs(it.start - victim.end) < 1 ||
       (it.start < after.at && !after.waiting.some(({ name }) => name === it.name)) ||
       (victim.kind === "gang" ? members : [victim]).some(({ machine }) => machine === it.machine);
     const gains = (it: Placed) =>

@@ -32,7 +32,7 @@ import {
 import { byDomain, domainOf, fitsOneRegion, isLocal } from "./locality.ts";
 import type { Fitter } from "./openings.ts";
 import { neededBy } from "./place.ts";
-import { chooseWithinQuota, quotaShort } from "./quota-victims.ts";
+import { chooseWithinQuota, quotaShort, retakenKinds } from "./quota-victims.ts";
 import { waitingOf } from "./standing.ts";
 import { chooseByTeam, countIn } from "./team-choice.ts";
 
@@ -133,9 +133,12 @@ function chooseCovered(
   const excessIn = ({ role }: Candidate) => shortage.excess.get(topRole(role));
   if (!first?.victims.some(excessIn)) return first;
   const [count, size] = [countIn(first), countedSizeOf(state, claim)];
-  const lacking = quotaShort(state, claim, { count, victims: first.victims }).flatMap(({ left }) =>
-    Object.keys(left).filter((kind) => quantityOf(left, kind) < count * quantityOf(size, kind)),
-  );
+  const retaken = retakenKinds(state, claim, first);
+  const lacking = quotaShort(state, claim, { count, victims: first.victims })
+    .flatMap(({ left }) =>
+      Object.keys(left).filter((kind) => quantityOf(left, kind) < count * quantityOf(size, kind)),
+    )
+    .concat(retaken);
   if (lacking.length === 0) return first;
   const spare = new Map(shortage.spare);
   const units = shortage.units.map((unit) => {

@@ -21,7 +21,7 @@ import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
-import { type Candidate, type Members, rowsOf, spareUnits } from "./candidates.ts";
+import { type Candidate, excessOf, type Members, rowsOf, spareUnits } from "./candidates.ts";
 import { keptFrom } from "./kept-quota.ts";
 import { isWithinGuarantee } from "./queue.ts";
 import { meteredOf, yieldsQuota } from "./quota.ts";
@@ -229,12 +229,48 @@ export function isChoiceCovered(
   if (!state.allocation.hasQuota()) return true;
   const [count, { victims, places }] = [countIn(choice), choice];
   if (!isCoveredByQuota(state, claim, { count, victims })) return false;
+  if (retakenKinds(state, claim, choice).length > 0) return false;
   if (state.index.spareKeys.size === 0) return true;
   const spare = spareUnits(
     state,
     [...places.keys()].flatMap((id) => state.index.tasksOfAgent(id)),
   );
   return isCoveredByQuota(state, claim, { count, victims: [...victims, ...spare] });
+}
+
+/**
+ * The kinds of which too little would be left, because a victim's team would fall below its
+ * guarantee, and one of its waiting claims could take that part back first.
+ */
+export function retakenKinds(
+  state: MasterState,
+  claim: ClaimRow,
+  choice: Choice<Candidate>,
+): readonly string[] {
+  const { claims, tables } = state;
+  if (isWithinGuarantee(state, claim)) return [];
+  const excess = excessOf(state, claim);
+  if (excess.size === 0) return [];
+  const waiting = [...claims.ranks.keys()].flatMap((key) => tables.claim.get(key) ?? []);
+  const teams = [...new Set(choice.victims.map(({ role }) => topRole(role)))];
+  return Object.entries(claim.resources).flatMap(([kind, each]) => {
+    let left = 0;
+    let isRetaken = false;
+    for (const team of teams) {
+      const lost = choice.victims.reduce(
+        (sum, { consumes }) => sum + quantityOf(consumes.get(team) ?? {}, kind),
+        0,
+      );
+      const above = excess.get(team)?.[kind] ?? Infinity;
+      const gap = above > 0 ? lost - above : 0;
+      const takesGap = (it: ClaimRow): boolean =>
+        topRole(it.role) === team && unitOf(it) * (it.resources[kind] ?? Infinity) <= gap;
+      const takes = gap > 0 && waiting.some(takesGap);
+      isRetaken ||= takes;
+      left += takes ? lost - gap : lost;
+    }
+    return isRetaken && left < countIn(choice) * each ? [kind] : [];
+  });
 }
 
 /** How many instances every allowance covers once these victims have gone too. */
