@@ -65,6 +65,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
   "test/simulator/mixed/mixed.slow.test.ts": [
     { seed: 133312, bug: "a claim preempted in a loop while it waited for a victim's quota" },
     { seed: 133441, bug: "a role waited to reclaim anew after its rival was briefly at its due" },
+    { seed: 134658, bug: "a service's stuck move kept the room that a guarantee needed closed" },
     { seed: 132040, bug: "a claim did not move to further spare work after its evictions" },
     { seed: 130125, bug: "a claim that caught up avoided its own team's spare work" },
     { seed: 130525, bug: "a hold did not count on quota that its team held on other agents" },

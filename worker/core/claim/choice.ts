@@ -144,8 +144,8 @@ function chooseCovered(
   const units = shortage.units.map((unit) => {
     const [team, disrupts] = [topRole(unit.role), new Map(unit.disrupts)];
     for (const [kind, excess] of Object.entries(excessIn(unit) ?? {})) {
-      if (!lacking.includes(kind) || allocationOf(state).quota()?.lendsTo(team, claim.role))
-        continue;
+      const isLent = allocationOf(state).quota()?.lendsTo(team, claim.role);
+      if (!lacking.includes(kind) || (isLent && !retaken.includes(kind))) continue;
       const bound = `guarantee of ${kind} ${team}`;
       spare.set(bound, Math.max(0, excess));
       disrupts.set(bound, quantityOf(unit.consumes.get(team) ?? {}, kind));

@@ -12,7 +12,7 @@ import { allocationOf } from "../allocator/allocation.ts";
 import type { QuotaLedger } from "../allocator/quota.ts";
 import { isInService } from "../facts/agent.ts";
 import { awaitedBeside, isOwed, unitOf } from "../facts/claim.ts";
-import { countedSizeOf } from "../facts/gpus.ts";
+import { countedSizeOf, isGpu, wantsGpus } from "../facts/gpus.ts";
 import { outranks } from "../facts/role.ts";
 import { type Holder, holdsResources } from "../facts/task.ts";
 import { leavingIn, unitsIn } from "../preemption/units.ts";
@@ -23,6 +23,7 @@ import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import { type Candidate, excessOf, type Members, rowsOf, spareUnits } from "./candidates.ts";
 import { keptFrom } from "./kept-quota.ts";
+import { Fitter } from "./openings.ts";
 import { isWithinGuarantee } from "./queue.ts";
 import { meteredOf, yieldsQuota } from "./quota.ts";
 import { leavesSetAside, setAsideIn } from "./set-aside.ts";
@@ -247,14 +248,24 @@ export function retakenKinds(
   claim: ClaimRow,
   choice: Choice<Candidate>,
 ): readonly string[] {
-  const { claims, tables } = state;
+  const { claims, index, tables } = state;
   if (isWithinGuarantee(state, claim)) return [];
   const excess = excessOf(state, claim);
   if (excess.size === 0) return [];
-  const waiting = [...claims.ranks.keys()].flatMap((key) => tables.claim.get(key) ?? []);
   const teams = [...new Set(choice.victims.map(({ role }) => topRole(role)))];
+  const agents = [...choice.places.keys()].flatMap((id) => tables.agent.get(id) ?? []);
+  const hasGpus = choice.victims.some(({ members }) =>
+    members.some((it) => it.resources.some(isGpu)),
+  );
+  const waiting = [...claims.ranks.keys()]
+    .flatMap((key) => tables.claim.get(key) ?? [])
+    .filter((it) => excess.has(topRole(it.role)) && teams.includes(topRole(it.role)))
+    .filter((it) => hasGpus || !wantsGpus(it))
+    .filter((it) => agents.some((agent) => new Fitter(state, it).accepts(agent)));
+  const own = index.holdsOfClaim(keyOf.claim(claim)).filter((it) => choice.places.has(it.agentId));
+  const held = meteredIn(own.flatMap(({ resources }) => resources));
   return Object.entries(claim.resources).flatMap(([kind, each]) => {
-    let left = 0;
+    let left = quantityOf(held, kind);
     let isRetaken = false;
     for (const team of teams) {
       const lost = choice.victims.reduce(

@@ -7,6 +7,7 @@ import { readFleetReports } from "../../protocol/fleet-spec.ts";
 import type { FleetReport } from "../../protocol/fleets.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { isPersistentVolume } from "../../resources/conversion.ts";
+import { quantitiesOf } from "../../resources/quantities.ts";
 import { defined } from "../../std/assert.ts";
 import { HOUR_MS } from "../../std/periods.ts";
 import { err, type Result } from "../../std/result.ts";
@@ -103,20 +104,38 @@ function cancelMoves(turn: Turn, plan: Plan): boolean {
   const unserved = plan.placed.filter((it) =>
     it.limit === "FLEETS" ? mayStart(it) : startsSooner(it),
   );
-  // A machine with only spare work can also stand in for the room that a guarantee keeps free.
-  // This trial plan sets `taken` on those that it needs.
-  if (plan.placed.some(({ limit }) => limit === "GUARANTEES")) {
-    const spare = moving.map(({ reopened }) => reopened).filter(({ isEmpty }) => isEmpty);
-    if (spare.length > 0) planFleets(state, plan.nowMs, spare);
-  }
+  const forGuarantees = neededForGuarantees(
+    state,
+    plan,
+    moving.map(({ reopened }) => reopened),
+  );
   const needed = moving.filter(
     ({ planned, reopened }) =>
-      reopened.taken !== undefined ||
+      forGuarantees.has(planned.agent) ||
       buying.some(({ work }) => work.capacityOf(planned) > 0) ||
       unserved.some(({ work }) => !work.ignores(planned.fleet) && work.capacityOf(reopened) > 0),
   );
   for (const { machine, agent } of needed) cancelMove(turn, machine, agent);
   return needed.length > 0;
+}
+
+/** The closed machines whose free room could stand in for the room that a guarantee keeps free. */
+function neededForGuarantees(
+  state: MasterState,
+  plan: Plan,
+  closed: readonly PlannedMachine[],
+): ReadonlySet<PlannedMachine["agent"]> {
+  const blockedIn = ({ placed }: Plan): number =>
+    placed.filter(({ limit }) => limit === "GUARANTEES").length;
+  if (blockedIn(plan) === 0) return new Set();
+  const trial = closed.map((it) => {
+    const free = it.isEmpty ? it.left : quantitiesOf(state.allocation.free(it.agent) ?? []);
+    return { ...it, left: { cpus: 0, mem: 0, ...free } };
+  });
+  // Services go on moving unless staying lets more work start.
+  const helps = blockedIn(planFleets(state, plan.nowMs, trial)) < blockedIn(plan);
+  const taken = trial.filter(({ taken, isEmpty }) => taken !== undefined && (isEmpty || helps));
+  return new Set(taken.map(({ agent }) => agent));
 }
 
 function startNeeded(
