@@ -292,4 +292,12 @@ export interface OpenSeed extends FoundSeed {
 }
 
 /** Seeds whose bugs are not fixed yet. Their tests fail once they pass, or fail differently. */
-export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {};
+export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {
+  "test/simulator/mixed/mixed.slow.test.ts": [
+    {
+      seed: 134163,
+      bug: "a service's claim gives notice, is resized and withdraws the notice, in a loop",
+      failures: ["STOPPED: service1 was stopped on m1 at 1725.777 s, and no other work started"],
+    },
+  ],
+};
