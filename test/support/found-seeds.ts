@@ -63,6 +63,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 1708, bug: "after an import, a service started on an incomplete copy" },
   ],
   "test/simulator/mixed/mixed.slow.test.ts": [
+    { seed: 134163, bug: "a notice was withdrawn whenever an earlier claim planned on its room" },
     { seed: 133312, bug: "a claim preempted in a loop while it waited for a victim's quota" },
     { seed: 133441, bug: "a role waited to reclaim anew after its rival was briefly at its due" },
     { seed: 134658, bug: "a service's stuck move kept the room that a guarantee needed closed" },
@@ -292,12 +293,4 @@ export interface OpenSeed extends FoundSeed {
 }
 
 /** Seeds whose bugs are not fixed yet. Their tests fail once they pass, or fail differently. */
-export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {
-  "test/simulator/mixed/mixed.slow.test.ts": [
-    {
-      seed: 134163,
-      bug: "a service's claim gives notice, is resized and withdraws the notice, in a loop",
-      failures: ["STOPPED: service1 was stopped on m1 at 1725.777 s, and no other work started"],
-    },
-  ],
-};
+export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {};

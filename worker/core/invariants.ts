@@ -21,7 +21,8 @@
  * 10. What a hold lacks is neither free nor offered, except in a contest, or as backfill that ends
  *    before the start.
  * 11. Until its kill is sent, a victim is preemptible, and has one claim of another role that holds
- *    its room. Its notice is in its row, so by 6 a restart chooses no second victims.
+ *    its room, unless another claim has taken an endless victim's room. Its notice is in its row,
+ *    so by 6 a restart chooses no second victims.
  */
 
 import { isTerminal } from "../protocol/task-state.ts";

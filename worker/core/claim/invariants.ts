@@ -8,7 +8,7 @@ import { isInService } from "../facts/agent.ts";
 import { perAgentOf } from "../facts/claim.ts";
 import { isGpu } from "../facts/gpus.ts";
 import { noticeOf } from "../facts/role.ts";
-import { holdsResources } from "../facts/task.ts";
+import { holdsResources, isEndless } from "../facts/task.ts";
 import { isLoan, isOrdinary } from "../offer/offer.ts";
 import { unitsIn } from "../preemption/units.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
@@ -17,7 +17,7 @@ import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import { endMsOf, NEVER } from "./blockers.ts";
 import { inProportion } from "./gpus.ts";
-import { rankOf, without } from "./openings.ts";
+import { claimKeyOf, rankOf, without } from "./openings.ts";
 import { instancesOf } from "./place.ts";
 import { HOLDING_MAX } from "./slots.ts";
 import { readyMsOf, waitingOf } from "./standing.ts";
@@ -62,9 +62,11 @@ function* checkVictims(state: MasterState): Faults {
     }
     if (!isReviewed) continue;
     const unit = units.find((members) => members.includes(task)) ?? [];
-    const isHeld = index
-      .holdsOfClaim(key)
-      .some((hold) => unit.some((it) => it.agentId === hold.agentId));
+    const isHeld = unit.some((it) =>
+      index
+        .holdsOfAgent(it.agentId)
+        .some((hold) => claimKeyOf(hold) === key || isEndless(tables, it)),
+    );
     if (
       !isHeld &&
       !preemption.isForQuota &&

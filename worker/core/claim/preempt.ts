@@ -14,6 +14,7 @@ import { defined } from "../../std/assert.ts";
 import type { Change } from "../../std/table.ts";
 import { unitOf } from "../facts/claim.ts";
 import { noticeOf } from "../facts/role.ts";
+import { isEndless } from "../facts/task.ts";
 import { backoffOf } from "../offer/backoff.ts";
 import {
   announce,
@@ -31,7 +32,7 @@ import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { reviewBelowShare } from "./below-share.ts";
-import { lastEndOf } from "./blockers.ts";
+import { endMsOf, lastEndOf } from "./blockers.ts";
 import {
   type Candidate,
   candidateOf,
@@ -42,7 +43,7 @@ import {
   roomBy,
 } from "./candidates.ts";
 import { raiseAbove, reviewEntitled } from "./entitled.ts";
-import { Fitter } from "./openings.ts";
+import { claimKeyOf, Fitter, rankOf } from "./openings.ts";
 import { placeClaim, placeResized } from "./place.ts";
 import { updatePlan } from "./plans.ts";
 import { keepPrecedence } from "./precedence.ts";
@@ -149,7 +150,10 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
   // Without a plan, the claim would get the victims' quota no more than their room.
   const isPlanned = state.claims.starts.has(key);
   const unjustified = isPlanned ? beyondQuota(state, resized, marked) : marked;
-  const spared = new Set(unneeded(turn, new Fitter(state, resized), unjustified));
+  const revocable = unitsIn(unjustified)
+    .filter((members) => members.every((it) => isFresh.has(it.seq) || !isOvertaken(state, it)))
+    .flat();
+  const spared = new Set(unneeded(turn, new Fitter(state, resized), revocable));
   for (const task of spared) {
     if (isFresh.has(task.seq)) state.tables.task.put({ ...task, preemption: undefined });
     else withdrawNotice(turn, task);
@@ -175,6 +179,21 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
     turn,
     marked.filter((task) => isFresh.has(task.seq) && !spared.has(task)),
   );
+}
+
+/**
+ * Whether an earlier claim waits for the room of this endless victim, which its own claim still
+ * lacks. Without the notice that claim would lose its hold, so the notice would be given again.
+ */
+function isOvertaken(state: MasterState, victim: TaskRow): boolean {
+  const { claims, index, tables } = state;
+  const key = preemptorOf(victim);
+  if (!isEndless(tables, victim) || claims.starts.get(key) === 0) return false;
+  const holds = index.holdsOfAgent(victim.agentId);
+  const waitsForIt = (hold: HoldRow): boolean =>
+    rankOf(state, hold) < (claims.ranks.get(key) ?? 0) &&
+    (hold.readyMs ?? Infinity) >= endMsOf(state, victim);
+  return !holds.some((it) => claimKeyOf(it) === key) && holds.some(waitsForIt);
 }
 
 /** When other claims' victims end, a claim may lose its right to reclaim, and so their room. */
