@@ -11,6 +11,7 @@ import type { Scenario, Size, Team } from "./scenario.ts";
 
 const SLICES = 200;
 const TRIALS = 30;
+const OFFER_TIMEOUT_SECONDS = 600;
 
 /** All amounts are numbers of tasks, averaged over time. */
 export interface Verdict {
@@ -48,7 +49,10 @@ export function judge(scenario: Scenario, used: readonly number[]) {
   const utilizationOf = (counts: readonly number[]) => shareOf(counts, () => true);
   const possible = trials.reduce((all, counts) => all + utilizationOf(counts), 0) / TRIALS;
   const gang = Math.max(...teams.map((it) => dominantShare(useOf([it], [it.members ?? 0]), total)));
-  const busy = Math.min(1, Math.max(utilizationOf(used) / possible, 1 - gang / 2));
+  const busy = Math.min(
+    1,
+    Math.max(utilizationOf(used) / possible, 1 - gang / 2 - hoarded(scenario)),
+  );
   const verdicts = teams.map((team, at): Verdict => {
     const [got, share] = [used[at], shares[at]];
     const whole = Math.min(...[...trials, ...afterPauses].map((counts) => counts[at]));
@@ -64,6 +68,15 @@ export function judge(scenario: Scenario, used: readonly number[]) {
     return { team, got, share, whole, needed, isFair: got >= needed && !starves };
   });
   return { verdicts, utilization: utilizationOf(used), possibleUtilization: possible };
+}
+
+/**
+ * The part of a long window for which a hung framework may keep the cluster's offers. Only waiting
+ * work of a built-in framework shortens the offer timeout.
+ */
+function hoarded({ bystander, teams, windowSeconds = Infinity }: Scenario): number {
+  const mayHoard = bystander === "ignores" && teams.every(({ kind }) => kind === "offers");
+  return mayHoard ? OFFER_TIMEOUT_SECONDS / windowSeconds : 0;
 }
 
 /**
