@@ -119,3 +119,40 @@ test("one notice serves a person's runs of one size, although an offer arrives m
   ]);
   expect(history.tasks.filter(({ name }) => /^run[3-6]/.test(name))).toHaveLength(4);
 });
+
+/** Team c has no quota, and may not preempt. Its queue has room on m1. */
+const besideOwnQueue = (...actions) =>
+  outcome([2, 8, 2], 500, [
+    { at: 0, type: "personLimit", role: "c", value: 4 },
+    ...actions,
+    submit(30, "run1", "c", [ENDLESS, 1], { host: "m1", seconds: 100 }),
+  ]);
+
+test.each([
+  ["older", 20, {}],
+  ["more urgent", 60, { priority: 5 }],
+])("a person's queue does not starve their %s run", async (_, at, fields) => {
+  const { startsOf } = await besideOwnQueue(
+    submit(5, "run3", "d", [ENDLESS, 2], { host: "m2", seconds: 150 }),
+    submit(5, "run4", "d", [1, 4], { host: "m1" }),
+    submit(at, "run2", "c", [1, 2], { host: "m2", fields }),
+  );
+  expect(startsOf("run2")).toHaveLength(1);
+});
+
+test.each([
+  ["fits no machine", 3, []],
+  ["exceeds the limit", 5, []],
+  ["has no room beside a service", 2, [submit(5, "service3", "d", [1, 2], { host: "m2" })]],
+  [
+    "is canceled",
+    2,
+    [submit(5, "run3", "d", [1, 2], { host: "m2" }), { at: 35, type: "cancel", name: "run2" }],
+  ],
+])("a person's first run that %s leaves the limit to their queue", async (_, cpus, more) => {
+  const { startsOf } = await besideOwnQueue(
+    ...more,
+    submit(29, "run2", "c", [1, cpus], { host: "m2" }),
+  );
+  expect(startsOf("run1").filter((it) => it < 40)).toHaveLength(4);
+});

@@ -4,6 +4,7 @@ import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import type { AgentId } from "../../protocol/ids.ts";
 import { contains } from "../../resources/algebra.ts";
 import type { Change } from "../../std/table.ts";
+import { findsNoRoom } from "../facts/people.ts";
 import { holdsResources } from "../facts/task.ts";
 import { sendPeopleTerms } from "../framework/built-in.ts";
 import type { ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
@@ -128,9 +129,11 @@ function claimChanged({ state }: Turn, before?: ClaimRow, after?: ClaimRow): voi
   claims.toSurvey.add(key);
 }
 
-/** The runs framework keeps a person's limit for a run that preempts, until it hears otherwise. */
+/** The runs framework keeps a person's limit for a run that is first or preempts, until told. */
 function planChanged(turn: Turn, before?: PlanRow, after?: PlanRow): void {
-  if (!before?.isOwed || !after || after.isOwed || after.served > before.served) return;
+  if (after === undefined) return;
+  const isGivenUp = before?.isOwed && !after.isOwed && after.served <= before.served;
+  if (!isGivenUp && (findsNoRoom(before) || !findsNoRoom(after))) return;
   const { claim, framework, role } = turn.state.tables;
   const owner = framework.get(after.frameworkId);
   const isLimited = role.get(claim.get(keyOf.plan(after))?.role ?? "")?.personLimit !== undefined;

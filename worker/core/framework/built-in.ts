@@ -5,9 +5,9 @@
 
 import { type BuiltInName, builtInNames, builtInOfPrincipal } from "../../api/built-ins.ts";
 import type { StreamId } from "../../protocol/ids.ts";
-import type { OfferTerms } from "../../protocol/rimrock/sharing.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { encodeUtf8 } from "../../protocol/wire/utf8.ts";
+import { peopleTermsOf } from "../facts/people.ts";
 import type { BuiltInRow } from "../state/built-in-rows.ts";
 import type { FrameworkRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
@@ -91,16 +91,12 @@ export function resumeRest(state: MasterState, { id, connection }: FrameworkRow)
  * for "*" and for each role with a limit. No executor can forge a message without an agent ID.
  */
 export function sendPeopleTerms(turn: Turn, framework: FrameworkRow): void {
-  const { cluster, role } = turn.state.tables;
-  const halfLifeMs = cluster.get("cluster")?.sharing?.halfLifeMs;
-  const common: OfferTerms = halfLifeMs ? { half_life_seconds: halfLifeMs / 1_000 } : {};
-  const terms = new Map([["*", common]]);
-  for (const { name, personLimit } of role.values()) {
-    if (personLimit === undefined) continue;
-    const amounts = Object.entries(personLimit).map(([resource, it]) => [resource, it / 1_000]);
-    terms.set(name, { ...common, person_limit: Object.fromEntries(amounts) });
-  }
-  const data = encodeUtf8(JSON.stringify([...terms]));
+  const { state } = turn;
+  const limited = state.tables.role.rows().filter(({ personLimit }) => personLimit !== undefined);
+  const terms = ["*", ...limited.map(({ name }) => name)].map(
+    (role) => [role, peopleTermsOf(state, { frameworkId: framework.id, role }) ?? {}] as const,
+  );
+  const data = encodeUtf8(JSON.stringify([...new Map(terms)]));
   const message = { agent_id: { value: "" }, executor_id: { value: "" }, data };
   sendEvent(turn, framework, { type: "MESSAGE", message });
 }

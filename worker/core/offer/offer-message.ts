@@ -18,13 +18,12 @@ import type { Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { Recent } from "../../std/recent.ts";
 import { agentAttributes, agentDomain, unavailabilityOf } from "../facts/agent.ts";
-import { isOwed } from "../facts/claim.ts";
 import { frameworkInfo, hasCapability, runsBatchWork } from "../facts/framework.ts";
 import { lacksIn } from "../facts/isolation.ts";
+import { peopleTermsOf } from "../facts/people.ts";
 import { mayTakeBack } from "../share/take-back.ts";
 import type { AgentRow, FrameworkRow, OfferRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { keyOf } from "../state/tables.ts";
 
 /** The framework's capabilities decide the form. */
 export function offerMessage(
@@ -103,20 +102,8 @@ function withPeople(
   framework: FrameworkRow,
 ): mesos.Offer {
   if (builtInOfPrincipal(framework.principal) !== "runs") return message;
-  const { tables, index } = state;
-  const halfLifeMs = tables.cluster.get("cluster")?.sharing?.halfLifeMs;
-  const limit = tables.role.get(role)?.personLimit;
-  if (halfLifeMs === undefined && limit === undefined) return message;
-  const amounts = Object.entries(limit ?? {}).map(([name, it]) => [name, it / 1_000]);
-  const preempting = (limit ? index.claimsOfFramework(framework.id) : [])
-    .filter((it) => it.role === role && tables.plan.get(keyOf.claim(it))?.isOwed)
-    .filter((it) => index.hasVictims(keyOf.claim(it)) || isOwed(state, keyOf.claim(it)))
-    .map((it) => [it.id, Math.max(0, it.count - (tables.plan.get(keyOf.claim(it))?.served ?? 0))]);
-  const terms = {
-    ...(preempting.length > 0 && { preempting: Object.fromEntries(preempting) }),
-    ...(halfLifeMs && { half_life_seconds: halfLifeMs / 1_000 }),
-    ...(limit && { person_limit: Object.fromEntries(amounts) }),
-  };
+  const terms = peopleTermsOf(state, { frameworkId: framework.id, role });
+  if (terms === undefined) return message;
   return { ...message, rimrock_terms: { ...message.rimrock_terms, ...terms } };
 }
 

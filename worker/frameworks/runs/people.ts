@@ -75,6 +75,8 @@ export function overLimitText(role: string, over: OverLimit): string {
       );
     case "BEHIND":
       return `Queued behind run ${over.runId} of the same person, which is waiting at ${limit}.`;
+    case "BEHIND_FIRST":
+      return `Queued behind run ${over.runId} of the same person, which is waiting for resources and needs the rest of ${limit}.`;
     case "BEHIND_PREEMPTION":
       return `Queued behind run ${over.runId} of the same person, which is preempting tasks and needs the rest of ${limit}.`;
     default:

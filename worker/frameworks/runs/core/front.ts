@@ -9,9 +9,8 @@ import type { OverLimit } from "./person-limits.ts";
 import type { RunRow } from "./rows.ts";
 import type { State } from "./state.ts";
 import type { Reader } from "./turns.ts";
-import { byPriorityAndAge } from "./turns.ts";
 import type { Line, Order } from "./waiting.ts";
-import { indexAfter, Waiting } from "./waiting.ts";
+import { byPriorityAndAge, indexAfter, Waiting } from "./waiting.ts";
 
 /** `Claims` counts a run toward its size's claim within this time. */
 const RECENT_MS = 2 * CLAIM_AFTER_MS;

@@ -43,8 +43,7 @@ export function hearAllTerms(turn: TermsTurn, event: OtherEvent): void {
     if (state.personLimits.of(role) && state.roles.get(role)?.waiting.size)
       state.session.revive(role);
     state.personLimits.set(role, terms.get(role)?.person_limit);
-    // A preemption may have been given up. The next offer lists the others again.
-    state.personLimits.setPreempting(role, []);
+    hearClaims(state, role, terms.get(role));
   }
   state.pastUse.setHalfLife(terms.get("*")?.half_life_seconds, nowMs);
   turn.hasAllTerms = true;
@@ -55,16 +54,24 @@ export function hearTerms(turn: TermsTurn, offers: readonly mesos.Offer[]): void
   const { state, nowMs, hasAllTerms } = turn;
   const latest = new Map(offers.map((it) => [it.allocation_info?.role ?? "*", it.rimrock_terms]));
   for (const [role, terms] of latest) {
-    const preempting = Object.entries(terms?.preempting ?? {}).flatMap(([claimId, count]) => {
-      const run = state.runs.get(claimId.slice(runClaimId("").length));
-      return run ? { run, count } : [];
-    });
-    state.personLimits.setPreempting(role, preempting);
+    if (!hasAllTerms) state.personLimits.set(role, terms?.person_limit);
+    hearClaims(state, role, terms);
   }
-  if (hasAllTerms) return;
-  for (const [role, terms] of latest) state.personLimits.set(role, terms?.person_limit);
-  const last = offers.at(-1);
+  const last = hasAllTerms ? undefined : offers.at(-1);
   if (last) state.pastUse.setHalfLife(last.rimrock_terms?.half_life_seconds, nowMs);
+}
+
+function hearClaims(state: State, role: string, terms: OfferTerms | undefined): void {
+  const runOf = (claimId: string) => state.runs.get(claimId.slice(runClaimId("").length));
+  const preempting = Object.entries(terms?.preempting ?? {}).flatMap(([claimId, count]) => {
+    const run = runOf(claimId);
+    return run ? { run, count } : [];
+  });
+  state.personLimits.setPreempting(role, preempting);
+  state.personLimits.setWithoutRoom(
+    role,
+    terms?.without_room?.flatMap((id) => runOf(id) ?? []) ?? [],
+  );
 }
 
 export function launchWaiting(turn: RunsTurn, pool: OfferPool<Author>): void {

@@ -10,23 +10,27 @@ import type { Session } from "../../core/session.ts";
 import type { Tables } from "../../core/tables.ts";
 import { amountsOf, countedOf, type People, personKey } from "./people.ts";
 import type { RunRow } from "./rows.ts";
+import { sizeKeyOf } from "./size-turns.ts";
+import { byPriorityAndAge, type Waiting } from "./waiting.ts";
 
 type Amounts = Readonly<Record<string, number>>;
 
 interface LimitRow extends Row {
   readonly role: string;
   readonly limit: Amounts;
+  /** By `sizeKeyOf`, the claims that the master finds no room for. They keep no part of a limit. */
+  readonly withoutRoom?: readonly string[];
 }
 
 /** Why a run may launch nothing. Amounts are whole units of the resource `name`. */
 export type OverLimit = { readonly name: string; readonly limit: number } & (
   | { readonly type: "TOO_LARGE"; readonly needed: number }
   | { readonly type: "AT_LIMIT"; readonly needed: number; readonly used: number }
-  | { readonly type: "BEHIND" | "BEHIND_PREEMPTION"; readonly runId: string }
+  | { readonly type: "BEHIND" | "BEHIND_FIRST" | "BEHIND_PREEMPTION"; readonly runId: string }
 );
 
-/** A run for which tasks are being stopped, so that so many of its instances can start. */
-interface Preempting {
+/** A part of a person's limit that is kept, so that so many instances of the run can start. */
+interface Kept {
   readonly run: RunRow;
   count: number;
 }
@@ -36,11 +40,11 @@ export class PersonLimits {
   readonly #people: People;
   readonly #rows: Table<LimitRow>;
   /** By role, from its latest offer. It is not stored, because only an offer can start a run. */
-  readonly #preempting = new Map<string, readonly Preempting[]>();
-  readonly #isWaiting: (run: RunRow) => boolean;
+  readonly #preempting = new Map<string, readonly Kept[]>();
+  readonly #waitingIn: (role: string) => Waiting | undefined;
 
-  constructor(tables: Tables, people: People, isWaiting: (run: RunRow) => boolean) {
-    this.#isWaiting = isWaiting;
+  constructor(tables: Tables, people: People, waitingIn: (role: string) => Waiting | undefined) {
+    this.#waitingIn = waitingIn;
     this.#tables = tables;
     this.#people = people;
     this.#rows = tables.open<LimitRow>("person_limit", ({ role }) => role);
@@ -62,9 +66,16 @@ export class PersonLimits {
   }
 
   /** The person's other runs leave these their part, or the tasks would be stopped in vain. */
-  setPreempting(role: string, runs: readonly Preempting[]): void {
+  setPreempting(role: string, runs: readonly Kept[]): void {
     if (runs.length === 0) this.#preempting.delete(role);
     else this.#preempting.set(role, runs);
+  }
+
+  setWithoutRoom(role: string, runs: readonly RunRow[]): void {
+    const row = this.#rows.get(role);
+    const withoutRoom = runs.map(sizeKeyOf).sort();
+    if (row && !isSameJson(withoutRoom, row.withoutRoom ?? []))
+      this.#rows.put({ ...row, withoutRoom });
   }
 
   noteLaunch(run: RunRow): void {
@@ -120,8 +131,8 @@ export class PersonLimits {
       } else if (awaited)
         found.set(run.id, { type: "BEHIND", ...facts, runId: firsts.get(keyOf(cause)) ?? "" });
       else {
-        const runId = this.#preemptingBeside(run)[0]?.run.id ?? "";
-        found.set(run.id, { type: "BEHIND_PREEMPTION", ...facts, runId });
+        const type = this.#preemptingOf(run).length > 0 ? "BEHIND_PREEMPTION" : "BEHIND_FIRST";
+        found.set(run.id, { type, ...facts, runId: this.#keptFrom(run)[0]?.run.id ?? "" });
       }
     }
     return found;
@@ -133,7 +144,7 @@ export class PersonLimits {
       const each = countedOf(amountsOf(run), name);
       const person = this.#people.get(personKey(run));
       const used = person ? countedOf(person.amounts, name) : 0;
-      const kept = this.#preemptingBeside(run).reduce(
+      const kept = this.#keptFrom(run).reduce(
         (sum, it) => sum + it.count * countedOf(amountsOf(it.run), name),
         0,
       );
@@ -141,13 +152,44 @@ export class PersonLimits {
     });
   }
 
-  /** The person's runs that preempt, unless one of them does so for this run too. */
-  #preemptingBeside(run: RunRow): readonly Preempting[] {
-    const own = (this.#preempting.get(run.role) ?? []).filter(
-      (it) => it.count > 0 && personKey(it.run) === personKey(run) && this.#isWaiting(it.run),
-    );
-    return own.some((it) => standsFor(it.run, run)) ? [] : own;
+  /**
+   * The runs whose part of the limit this one must leave: the person's that preempt, or else the
+   * first. That one would otherwise be at the limit again before it has collected its room.
+   */
+  #keptFrom(run: RunRow): readonly Kept[] {
+    const preempting = this.#preemptingOf(run);
+    if (preempting.length > 0)
+      return preempting.some((it) => standsFor(it.run, run)) ? [] : preempting;
+    const heads = this.#waitingIn(run.role)?.headsOf(personKey(run));
+    const first = heads?.find((it) => this.#mayGetRoom(it));
+    const isAhead =
+      first && byPriorityAndAge(first, run) < 0 && sizeKeyOf(first) !== sizeKeyOf(run);
+    return isAhead ? [{ run: first, count: startsAtOnce(first) }] : [];
   }
+
+  /** Spare work makes no claims, so no room is collected for it. */
+  #mayGetRoom(run: RunRow): boolean {
+    const { limit = {}, withoutRoom } = this.#rows.get(run.role) ?? {};
+    const fits = Object.entries(limit).every(
+      ([name, most]) =>
+        startsAtOnce(run) * countedOf(amountsOf(run), name) <= Math.round(1_000 * most),
+    );
+    return fits && !run.needs.spare && !withoutRoom?.includes(sizeKeyOf(run));
+  }
+
+  /** The runs of this one's person for which tasks are being stopped. */
+  #preemptingOf(run: RunRow): readonly Kept[] {
+    return (this.#preempting.get(run.role) ?? []).filter(
+      (it) =>
+        it.count > 0 &&
+        personKey(it.run) === personKey(run) &&
+        this.#waitingIn(run.role)?.has(it.run.id),
+    );
+  }
+}
+
+function startsAtOnce({ gang, instances }: RunRow): number {
+  return gang ? instances : 1;
 }
 
 /** A claim counts the waiting instances of all runs of its size. */
@@ -160,7 +202,7 @@ interface Limited {
   readonly name: string;
   readonly limit: number;
   readonly used: number;
-  /** For the person's other runs that preempt. */
+  /** For the person's runs that go first; see `#keptFrom`. */
   readonly kept: number;
   /** What one instance needs. */
   readonly each: number;

@@ -103,6 +103,6 @@ function interruptionOf(row: TurnsRow, priority: number, nowMs: number): Interru
   return last && priority >= last.priority && nowMs < last.untilMs ? last : undefined;
 }
 
-function sizeKeyOf({ gang, instances, needs }: RunRow): string {
+export function sizeKeyOf({ gang, instances, needs }: RunRow): string {
   return `${gang && instances} ${shapeOf(needs)}`;
 }

@@ -104,8 +104,10 @@ export class State {
     this.archive = new Archive(this.tables, stored);
     this.orphans = new Orphans(this.tables, this.session);
     this.pastUse = new PastUse(this.tables, this.people);
-    this.personLimits = new PersonLimits(this.tables, this.people, ({ id, role }) =>
-      Boolean(this.roles.get(role)?.waiting.has(id)),
+    this.personLimits = new PersonLimits(
+      this.tables,
+      this.people,
+      (role) => this.roles.get(role)?.waiting,
     );
     this.sizeTurns = new SizeTurns(this.tables);
     this.#numbers = this.tables.open<NumberRow>("number", () => "number");

@@ -49,11 +49,6 @@ export function inOrder(state: State, runs: readonly RunRow[], nowMs: number): r
   return [...new Turns(state, runs, nowMs)];
 }
 
-/** A person's own order. */
-export function byPriorityAndAge(a: RunRow, b: RunRow): number {
-  return (b.priority ?? 0) - (a.priority ?? 0) || a.seq - b.seq;
-}
-
 /**
  * Whether room that was held for the run goes by turns. A colleague whose tasks have freed it may
  * now use less, while it would make the run's person the largest user. A large run keeps the room,

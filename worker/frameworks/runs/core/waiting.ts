@@ -4,6 +4,7 @@
  */
 
 import { GRACE_SECONDS } from "../../../protocol/batch.ts";
+import { groupBy } from "../../../std/groups.ts";
 import { shapeOf } from "../../core/pending.ts";
 import { personKey } from "./people.ts";
 import type { RunRow } from "./rows.ts";
@@ -24,6 +25,11 @@ export const ORDERS: Readonly<Record<Order, (a: RunRow, b: RunRow) => number>> =
     (limitSecondsOf(a, a) ?? Infinity) - (limitSecondsOf(b, b) ?? Infinity) || a.seq - b.seq,
 };
 
+/** A person's own order. */
+export function byPriorityAndAge(a: RunRow, b: RunRow): number {
+  return (b.priority ?? 0) - (a.priority ?? 0) || a.seq - b.seq;
+}
+
 export interface Line {
   readonly key: string;
   readonly runs: Readonly<Record<Order, RunRow[]>>;
@@ -35,6 +41,8 @@ export class Waiting {
   /** By run ID. */
   readonly #entries = new Map<string, Entry>();
   readonly #lines = new Map<string, Line>();
+  /** By person. It is built on demand, and dropped at each change. */
+  #heads: ReadonlyMap<string, readonly RunRow[]> | undefined;
 
   get size(): number {
     return this.#entries.size;
@@ -56,6 +64,17 @@ export class Waiting {
     return this.#entries.get(id)?.line;
   }
 
+  /** The first run of each of the person's lines, in that person's order. */
+  headsOf(person: string): readonly RunRow[] {
+    this.#heads ??= groupBy(
+      this.lines()
+        .flatMap(({ runs }) => runs.OLDEST[0] ?? [])
+        .sort(byPriorityAndAge),
+      personKey,
+    );
+    return this.#heads.get(person) ?? [];
+  }
+
   /** A run that replaces unreachable instances has its own rules, and so its own line. */
   set(
     run: RunRow,
@@ -72,6 +91,7 @@ export class Waiting {
   }
 
   delete(id: string): boolean {
+    this.#heads = undefined;
     const entry = this.#entries.get(id);
     if (entry === undefined) return false;
     const { run, count, line } = entry;
