@@ -4,12 +4,11 @@ import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import type { AgentId } from "../../protocol/ids.ts";
 import { contains } from "../../resources/algebra.ts";
 import type { Change } from "../../std/table.ts";
-import { findsNoRoom } from "../facts/people.ts";
 import { holdsResources } from "../facts/task.ts";
 import { sendPeopleTerms } from "../framework/built-in.ts";
 import type { ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
 import { preemptorOf } from "../state/index.ts";
-import type { FrameworkRow, OfferRow, Rows, TableName, TaskRow } from "../state/rows.ts";
+import type { Client, FrameworkRow, OfferRow, Rows, TableName, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
@@ -106,7 +105,8 @@ function settingsChanged({ state }: Turn): void {
   state.claims.preemptDueMs = 0;
 }
 
-function claimChanged({ state }: Turn, before?: ClaimRow, after?: ClaimRow): void {
+function claimChanged(turn: Turn, before?: ClaimRow, after?: ClaimRow): void {
+  const { state } = turn;
   const { claims } = state;
   const row = after ?? before;
   if (row === undefined) return;
@@ -117,6 +117,7 @@ function claimChanged({ state }: Turn, before?: ClaimRow, after?: ClaimRow): voi
   if (after && mayPassNow && state.tables.plan.get(key)?.declinedPasses)
     updatePlan(state, after, { declinedPasses: 0, nextPassMs: undefined });
   if (isSame && before.count === after.count) return;
+  if (after === undefined && claims.starts.has(key)) releasePersonLimit(turn, row);
   if (!isSame) release(state, key);
   if (!isSame && before) claims.precedences.delete(key);
   if (claims.scan?.key === key && !isSame) claims.scan = undefined;
@@ -129,16 +130,20 @@ function claimChanged({ state }: Turn, before?: ClaimRow, after?: ClaimRow): voi
   claims.toSurvey.add(key);
 }
 
-/** The runs framework keeps a person's limit for a run that is first or preempts, until told. */
 function planChanged(turn: Turn, before?: PlanRow, after?: PlanRow): void {
-  if (after === undefined) return;
-  const isGivenUp = before?.isOwed && !after.isOwed && after.served <= before.served;
-  if (!isGivenUp && (findsNoRoom(before) || !findsNoRoom(after))) return;
-  const { claim, framework, role } = turn.state.tables;
-  const owner = framework.get(after.frameworkId);
-  const isLimited = role.get(claim.get(keyOf.plan(after))?.role ?? "")?.personLimit !== undefined;
-  if (isLimited && owner && builtInOfPrincipal(owner.principal) === "runs")
-    sendPeopleTerms(turn, owner);
+  if (!before || !after || after.served > before.served) return;
+  // A plan has `stalledMs` for as long as it has holds.
+  const isHolding = (it: PlanRow): boolean => it.stalledMs !== undefined || it.offered > 0;
+  const isGivenUp = (before.isOwed && !after.isOwed) || (isHolding(before) && !isHolding(after));
+  const claim = isGivenUp && turn.state.tables.claim.get(keyOf.plan(after));
+  if (claim) releasePersonLimit(turn, claim);
+}
+
+/** The runs framework keeps a person's limit for a claim that holds or preempts, until told. */
+function releasePersonLimit(turn: Turn, { frameworkId, role }: Client): void {
+  const { tables } = turn.state;
+  const owner = tables.role.get(role)?.personLimit && tables.framework.get(frameworkId);
+  if (owner && builtInOfPrincipal(owner.principal) === "runs") sendPeopleTerms(turn, owner);
 }
 
 function shapeOf(claim: ClaimRow): string {

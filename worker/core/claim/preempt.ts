@@ -14,7 +14,7 @@ import { defined } from "../../std/assert.ts";
 import type { Change } from "../../std/table.ts";
 import { unitOf } from "../facts/claim.ts";
 import { noticeOf } from "../facts/role.ts";
-import { isEndless } from "../facts/task.ts";
+import { holdsResources, isEndless } from "../facts/task.ts";
 import { backoffOf } from "../offer/backoff.ts";
 import {
   announce,
@@ -32,7 +32,7 @@ import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { reviewBelowShare } from "./below-share.ts";
-import { endMsOf, lastEndOf } from "./blockers.ts";
+import { lastEndOf } from "./blockers.ts";
 import {
   type Candidate,
   candidateOf,
@@ -190,9 +190,16 @@ function isOvertaken(state: MasterState, victim: TaskRow): boolean {
   const key = preemptorOf(victim);
   if (!isEndless(tables, victim) || claims.starts.get(key) === 0) return false;
   const holds = index.holdsOfAgent(victim.agentId);
-  const waitsForIt = (hold: HoldRow): boolean =>
-    rankOf(state, hold) < (claims.ranks.get(key) ?? 0) &&
-    (hold.readyMs ?? Infinity) >= endMsOf(state, victim);
+  const agent = tables.agent.get(victim.agentId);
+  const staying = index
+    .tasksOfAgent(victim.agentId)
+    .filter((it) => holdsResources(it) && isEndless(tables, it))
+    .filter((it) => !it.preemption || preemptorOf(it) === key);
+  const waitsForIt = (hold: HoldRow): boolean => {
+    const earlier = tables.claim.get(claimKeyOf(hold));
+    if (!agent || !earlier || rankOf(state, hold) >= (claims.ranks.get(key) ?? 0)) return false;
+    return new Fitter(state, earlier).instancesBeside(agent, staying) < hold.instances;
+  };
   return !holds.some((it) => claimKeyOf(it) === key) && holds.some(waitsForIt);
 }
 

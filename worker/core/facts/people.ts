@@ -23,16 +23,13 @@ export function peopleTermsOf(
     .filter((it) => planOf(it)?.isOwed)
     .filter((it) => index.hasVictims(keyOf.claim(it)) || isOwed(state, keyOf.claim(it)))
     .map((it) => [it.id, Math.max(0, it.count - (planOf(it)?.served ?? 0))]);
-  const withoutRoom = claims.filter((it) => findsNoRoom(planOf(it))).map(({ id }) => id);
+  const holding = claims
+    .filter((it) => state.claims.starts.has(keyOf.claim(it)) || planOf(it)?.offered)
+    .map(({ id }) => id);
   return {
     ...common,
     person_limit: Object.fromEntries(Object.entries(limit).map(([name, it]) => [name, it / 1_000])),
     ...(preempting.length > 0 && { preempting: Object.fromEntries(preempting) }),
-    ...(withoutRoom.length > 0 && { without_room: withoutRoom }),
+    ...(holding.length > 0 && { holding }),
   };
-}
-
-/** Whether the claim has found no agents to wait for, or has paused after waiting in vain. */
-export function findsNoRoom(plan: PlanRow | undefined): boolean {
-  return plan?.obstacle !== undefined || plan?.resumesMs !== undefined;
 }

@@ -66,7 +66,7 @@ export interface OfferTerms {
   readonly fleet?: FleetTerms;
   readonly wanted_by_others?: boolean;
   readonly preempting?: Readonly<Record<string, number>>;
-  readonly without_room?: readonly string[];
+  readonly holding?: readonly string[];
 }
 
 /** `rimrock.sharing.FleetTerms` */

@@ -22,6 +22,7 @@ import { earlierAttempts, launchableCount, takePending } from "./instances.ts";
 import type { RunsTurn } from "./kinds.ts";
 import { amountsOf, personKey } from "./people.ts";
 import type { RunRow, TaskEntry } from "./rows.ts";
+import { sizeKeyOf } from "./size-turns.ts";
 import type { State } from "./state.ts";
 import { followsColleague, inOrder, placeOf, Turns } from "./turns.ts";
 import { takeOverdue } from "./unreachable.ts";
@@ -67,11 +68,8 @@ function hearClaims(state: State, role: string, terms: OfferTerms | undefined): 
     const run = runOf(claimId);
     return run ? { run, count } : [];
   });
-  state.personLimits.setPreempting(role, preempting);
-  state.personLimits.setWithoutRoom(
-    role,
-    terms?.without_room?.flatMap((id) => runOf(id) ?? []) ?? [],
-  );
+  const holding = new Set(terms?.holding?.flatMap((id) => runOf(id) ?? []).map(sizeKeyOf));
+  state.personLimits.setClaims(role, { preempting, holding });
 }
 
 export function launchWaiting(turn: RunsTurn, pool: OfferPool<Author>): void {

@@ -18,8 +18,6 @@ type Amounts = Readonly<Record<string, number>>;
 interface LimitRow extends Row {
   readonly role: string;
   readonly limit: Amounts;
-  /** By `sizeKeyOf`, the claims that the master finds no room for. They keep no part of a limit. */
-  readonly withoutRoom?: readonly string[];
 }
 
 /** Why a run may launch nothing. Amounts are whole units of the resource `name`. */
@@ -35,16 +33,29 @@ interface Kept {
   count: number;
 }
 
+/** What the master is doing for a role's claims. */
+interface RoleClaims {
+  readonly preempting: readonly Kept[];
+  /** By `sizeKeyOf`, because one claim stands for all runs of its size. */
+  readonly holding: ReadonlySet<string>;
+}
+
+interface Queue {
+  waitingIn(role: string): Waiting | undefined;
+  isOverdue(run: RunRow): boolean;
+  isClaimed(run: RunRow): boolean;
+}
+
 export class PersonLimits {
   readonly #tables: Tables;
   readonly #people: People;
   readonly #rows: Table<LimitRow>;
   /** By role, from its latest offer. It is not stored, because only an offer can start a run. */
-  readonly #preempting = new Map<string, readonly Kept[]>();
-  readonly #waitingIn: (role: string) => Waiting | undefined;
+  readonly #claims = new Map<string, RoleClaims>();
+  readonly #queue: Queue;
 
-  constructor(tables: Tables, people: People, waitingIn: (role: string) => Waiting | undefined) {
-    this.#waitingIn = waitingIn;
+  constructor(tables: Tables, people: People, queue: Queue) {
+    this.#queue = queue;
     this.#tables = tables;
     this.#people = people;
     this.#rows = tables.open<LimitRow>("person_limit", ({ role }) => role);
@@ -65,21 +76,14 @@ export class PersonLimits {
       this.#rows.put({ seq: row?.seq ?? this.#tables.newSeq(), role, limit });
   }
 
-  /** The person's other runs leave these their part, or the tasks would be stopped in vain. */
-  setPreempting(role: string, runs: readonly Kept[]): void {
-    if (runs.length === 0) this.#preempting.delete(role);
-    else this.#preempting.set(role, runs);
-  }
-
-  setWithoutRoom(role: string, runs: readonly RunRow[]): void {
-    const row = this.#rows.get(role);
-    const withoutRoom = runs.map(sizeKeyOf).sort();
-    if (row && !isSameJson(withoutRoom, row.withoutRoom ?? []))
-      this.#rows.put({ ...row, withoutRoom });
+  setClaims(role: string, claims: RoleClaims): void {
+    if (claims.preempting.length + claims.holding.size === 0) this.#claims.delete(role);
+    else this.#claims.set(role, claims);
   }
 
   noteLaunch(run: RunRow): void {
-    for (const it of this.#preempting.get(run.role) ?? []) if (standsFor(it.run, run)) it.count--;
+    for (const it of this.#claims.get(run.role)?.preempting ?? [])
+      if (standsFor(it.run, run)) it.count--;
   }
 
   /** Call this at the end of each step. Offers declined at the limit may suit again. */
@@ -154,36 +158,44 @@ export class PersonLimits {
 
   /**
    * The runs whose part of the limit this one must leave: the person's that preempt, or else the
-   * first. That one would otherwise be at the limit again before it has collected its room.
+   * first that collects room. That one would otherwise be at the limit again, and lose its holds.
    */
   #keptFrom(run: RunRow): readonly Kept[] {
     const preempting = this.#preemptingOf(run);
     if (preempting.length > 0)
       return preempting.some((it) => standsFor(it.run, run)) ? [] : preempting;
-    const heads = this.#waitingIn(run.role)?.headsOf(personKey(run));
-    const first = heads?.find((it) => this.#mayGetRoom(it));
+    const heads = this.#queue.waitingIn(run.role)?.headsOf(personKey(run));
+    const first = heads?.find((it) => this.#collectsRoom(it));
     const isAhead =
       first && byPriorityAndAge(first, run) < 0 && sizeKeyOf(first) !== sizeKeyOf(run);
     return isAhead ? [{ run: first, count: startsAtOnce(first) }] : [];
   }
 
-  /** Spare work makes no claims, so no room is collected for it. */
-  #mayGetRoom(run: RunRow): boolean {
-    const { limit = {}, withoutRoom } = this.#rows.get(run.role) ?? {};
-    const fits = Object.entries(limit).every(
-      ([name, most]) =>
-        startsAtOnce(run) * countedOf(amountsOf(run), name) <= Math.round(1_000 * most),
+  /**
+   * A run that was at the limit until this step has yet to make its claim, so it counts too. The
+   * offers that follow `reviveFreed` say whether that claim holds.
+   */
+  #collectsRoom(run: RunRow): boolean {
+    // An unreachable instance still counts as used.
+    if (run.needs.spare || this.#queue.isOverdue(run)) return false;
+    if (this.#claims.get(run.role)?.holding.has(sizeKeyOf(run))) return true;
+    return this.#people.freedRoles.has(run.role) && !this.#queue.isClaimed(run) && this.#fits(run);
+  }
+
+  #fits(run: RunRow): boolean {
+    return Object.entries(this.of(run.role) ?? {}).every(
+      ([name, limit]) =>
+        startsAtOnce(run) * countedOf(amountsOf(run), name) <= Math.round(1_000 * limit),
     );
-    return fits && !run.needs.spare && !withoutRoom?.includes(sizeKeyOf(run));
   }
 
   /** The runs of this one's person for which tasks are being stopped. */
   #preemptingOf(run: RunRow): readonly Kept[] {
-    return (this.#preempting.get(run.role) ?? []).filter(
+    return (this.#claims.get(run.role)?.preempting ?? []).filter(
       (it) =>
         it.count > 0 &&
         personKey(it.run) === personKey(run) &&
-        this.#waitingIn(run.role)?.has(it.run.id),
+        this.#queue.waitingIn(run.role)?.has(it.run.id),
     );
   }
 }

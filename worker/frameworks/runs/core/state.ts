@@ -2,6 +2,7 @@
 
 import { principalOfBuiltIn } from "../../../api/built-ins.ts";
 import { type Holder, Holdings, type Usage } from "../../../api/totals.ts";
+import { runClaimId } from "../../../protocol/run-tasks.ts";
 import type { InstanceState, RunDefinition } from "../../../protocol/runs.ts";
 import { defined } from "../../../std/assert.ts";
 import type { Row, Table } from "../../../std/table.ts";
@@ -104,11 +105,11 @@ export class State {
     this.archive = new Archive(this.tables, stored);
     this.orphans = new Orphans(this.tables, this.session);
     this.pastUse = new PastUse(this.tables, this.people);
-    this.personLimits = new PersonLimits(
-      this.tables,
-      this.people,
-      (role) => this.roles.get(role)?.waiting,
-    );
+    this.personLimits = new PersonLimits(this.tables, this.people, {
+      waitingIn: (role) => this.roles.get(role)?.waiting,
+      isOverdue: ({ id }) => this.overdue.has(id),
+      isClaimed: ({ id }) => this.session.claims.has(runClaimId(id)),
+    });
     this.sizeTurns = new SizeTurns(this.tables);
     this.#numbers = this.tables.open<NumberRow>("number", () => "number");
     this.#lastNumber = this.#numbers.get("number")?.last ?? 0;

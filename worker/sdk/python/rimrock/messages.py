@@ -1416,7 +1416,7 @@ class OfferTerms(TypedDict, total=False):
     fleet: FleetTerms
     wanted_by_others: bool
     preempting: dict[str, float]
-    without_room: list[str]
+    holding: list[str]
 
 
 class _Offer(TypedDict):
