@@ -209,9 +209,8 @@ export class Reclaim {
     const levels = this.#levelsOf(this.#fairShares.branchesOf(unit.role));
     const [top = [], subrole] = levels;
     const keyOf = (what: string, branches: readonly Branch[]) => `${what} ${branches.at(-1)?.path}`;
-    // While GPUs are what the claim lacks, a role's CPUs are no reason to take its GPUs.
     const gpus = quantityOf(unit.used, "gpus");
-    const isForGpus = gpus > 0 && this.#idleGpus() < count * quantityOf(this.#size, "gpus");
+    const isForGpus = gpus > 0 && this.#hasRightOnlyToGpus(count);
     const used = isForGpus ? { gpus } : unit.used;
     const consumes = new Map<string, Quantities>();
     const limit = (what: string, branches: readonly Branch[], use: () => Quantities): void => {
@@ -240,6 +239,16 @@ export class Reclaim {
       spare.set(floor, quantityOf(this.#stayingIn(top), kind) - Math.floor(least));
     }
     return { consumes, disrupts: new Map([[floor, quantityOf(unit.used, kind)]]) };
+  }
+
+  /**
+   * A role's CPUs are no reason to stop its GPU work while GPUs are what the claim lacks. Nor are
+   * they if the claim's role would exceed its own share of them, since the victim could retaliate.
+   */
+  #hasRightOnlyToGpus(count: number): boolean {
+    if (this.#idleGpus() < count * quantityOf(this.#size, "gpus")) return true;
+    const own = this.#own.slice(0, this.common + 1);
+    return Object.entries(this.#size).some(([kind, each]) => this.#gapOf(own, kind) < count * each);
   }
 
   /** A subrole that fell below its part of what its team keeps would reclaim from its sibling. */
