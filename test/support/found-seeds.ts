@@ -63,6 +63,10 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 1708, bug: "after an import, a service started on an incomplete copy" },
   ],
   "test/simulator/mixed/mixed.slow.test.ts": [
+    { seed: 135553, bug: "the judge expected a closed machine to take work without claims" },
+    { seed: 135587, bug: "an update of a service that was down hid it from status" },
+    { seed: 135843, bug: "why found no problem in the last seconds of a series of crashes" },
+    { seed: 136232, bug: "two teams reclaimed each other's GPU work for its CPUs, in a loop" },
     { seed: 134163, bug: "a notice was withdrawn whenever an earlier claim planned on its room" },
     { seed: 133312, bug: "a claim preempted in a loop while it waited for a victim's quota" },
     { seed: 133441, bug: "a role waited to reclaim anew after its rival was briefly at its due" },

@@ -47,9 +47,10 @@ function hasRoom(now: Moment, work: Work): boolean {
     (it) => it !== work && makesClaims(it) && !(isSure && isReady(it)),
   );
   if (sharesLimit(now, work, holders)) return false;
-  // A fleet's machine that runs only spare work takes no more of it, so that it can be stopped.
+  // A fleet's machine that runs only spare work is closed, and only a claim reopens it.
   const isOpen = ({ name }) =>
-    !work.spare ||
+    makesClaims(work) ||
+    (!work.spare && !now.running.some((it) => it.machine === name && it.spare)) ||
     now.fixed.some((it) => it.name === name) ||
     now.running.some((it) => it.machine === name && !it.spare && !isService(it));
   return now.fits(work, unheldBy(now, holders).filter(isOpen));

@@ -64,13 +64,15 @@ export function listedService(
 }
 
 export function stateOf(state: State, id: string, nowMs: number): ServiceState {
-  const { backoff, rollout, pool, awaits, count = 0 } = state.targets.get(id) ?? {};
+  const { backoff, rollout, pool, awaits, queuedMs, count = 0 } = state.targets.get(id) ?? {};
   const { wanted, ready, waiting } = countsOf(state, id);
   if (backoff?.isCrashLoop && waiting > 0) return "stopped";
   if (rollout?.isPaused) return "paused";
   if (backoff && waiting > 0 && nowMs < backoff.failedMs + backoff.delayMs) return "failing";
+  // An update replaces pending instances, which must not hide that the service is still down.
+  const downSinceMs = ready === 0 ? queuedMs : undefined;
   const isStuck = (it: rows.InstanceRow) =>
-    isWaiting(it) && !it.site && nowMs - it.sinceMs >= STUCK_MS;
+    isWaiting(it) && !it.site && nowMs - (downSinceMs ?? it.sinceMs) >= STUCK_MS;
   if (lockOf(state, id) && !instancesOfService(state, id).some(isStuck)) return "deploying";
   if (waiting > 0 || awaits) return "waiting";
   const service = state.services.get(id);

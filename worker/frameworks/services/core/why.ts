@@ -94,8 +94,7 @@ export function crashLine(state: State, serviceId: string, nowMs: number): strin
     return `It cannot start on ${lastFailure.hostname}: ${cutText(message, LAUNCH_MESSAGE_MAX)}.`;
   if (backoff?.isCrashLoop)
     return `It kept crashing (last ${cause}); it is no longer restarted, so deploy a fix.`;
-  const hasRelapsed =
-    isSeries && nowMs < relapsingUntilMs({ target, all }, 2) && !problem?.clearedMs;
+  const hasRelapsed = isSeries && nowMs < relapsingUntilMs({ target, all }, 2);
   if (isCrashing || (crashed && count > 1) || (hasRelapsed && pending.length === 0))
     return `It keeps crashing (${formatNumber(count)} times, last ${cause}); see its logs.`;
   if (crashed?.launch && !isRunning(crashed))
