@@ -18,6 +18,13 @@ export const KEPT_MS = 900_000;
 
 /** The executor ID of the MESSAGE that asks a built-in framework to repeat its REQUEST. */
 export const RIGHTS_NOTICE = "rimrock/rights";
+/** Of the MESSAGE that tasks are being preempted for a service. Its data is a `PreemptionNotice`. */
+export const PREEMPTION_NOTICE = "rimrock/preemption";
+
+export interface PreemptionNotice {
+  readonly claimId: string;
+  readonly endsMs: number;
+}
 
 /** Begins the ID of a claim for the room of a service whose volume is moved or restored. */
 export const VOLUME_CLAIM_PREFIX = "volume:";

@@ -24,7 +24,14 @@ import { isInService } from "../facts/agent.ts";
 import { gpusPerShare, sharedTotalOf, withSharedGpus } from "../facts/gpus.ts";
 import { strictIsolation } from "../facts/isolation.ts";
 import { constraintsOf } from "../facts/offer-constraints.ts";
-import { type Holder, holderOf, holdersIn, holdsResources, isEndless } from "../facts/task.ts";
+import {
+  type Holder,
+  holderOf,
+  holdersIn,
+  holdsResources,
+  isEndless,
+  withLoan,
+} from "../facts/task.ts";
 import type { HoldRow, PlanRow } from "../state/claim-rows.ts";
 import type { Filters } from "../state/filters.ts";
 import type { KeptRow } from "../state/kept-rows.ts";
@@ -185,7 +192,8 @@ export class Allocation implements Allocator {
     return this.#total;
   }
 
-  counted<H extends Pick<Holder, "agentId" | "resources">>(holder: H): H {
+  counted<H extends Pick<Holder, "agentId" | "resources">>(row: H): H {
+    const holder = withLoan(row);
     if (this.#gpusPerShare.size === 0) return holder;
     const resources = withSharedGpus(holder.resources, this.#gpusPerShare.get(holder.agentId) ?? 0);
     return resources === holder.resources ? holder : { ...holder, resources };

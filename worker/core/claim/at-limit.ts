@@ -21,11 +21,12 @@ export function reviewLimits(state: MasterState): void {
   const preemptsByRole = new Map<string, boolean>();
   // Such a claim can free the quota itself. Only its right to reclaim depends on its size.
   const preemptsOwnTeam = (claim: ClaimRow): boolean => {
-    const known = tables.belowDue.has(claim.role) ? undefined : preemptsByRole.get(claim.role);
+    const mayReclaim = claim.reclaims || tables.belowDue.has(claim.role);
+    const known = mayReclaim ? undefined : preemptsByRole.get(claim.role);
     const preempts =
       known ??
       new Entitlement(state, { ...claim, count: unitOf(claim) }).hasTargets(topRole(claim.role));
-    preemptsByRole.set(claim.role, preempts);
+    if (!mayReclaim) preemptsByRole.set(claim.role, preempts);
     return preempts;
   };
   const isStuck = (claim: ClaimRow): boolean => {

@@ -18,6 +18,7 @@ import { noteColleague } from "./colleagues.ts";
 import { loseContest, openContest } from "./contest.ts";
 import { deliveryEnded } from "./deliver.ts";
 import { noteKeptChange } from "./kept-offers.ts";
+import { noteBorrower, wakeBorrowers } from "./loan-offers.ts";
 import { passSoon } from "./pass.ts";
 import {
   mayHaveRoom,
@@ -81,6 +82,7 @@ export function noteChange(turn: Turn, change: Change): void {
   const { table, before, after } = change;
   if (turn.state.claims.mayPreempt) notePreemption(turn, change);
   if (turn.state.tables.kept.size > 0) noteKeptChange(turn.state, change);
+  if (turn.state.claims.borrowing.size > 0) wakeBorrowers(turn.state, change);
   // The table name determines the row type.
   (noters[table as TableName] as Noter<unknown> | undefined)?.(turn, before, after);
 }
@@ -112,6 +114,7 @@ function claimChanged(turn: Turn, before?: ClaimRow, after?: ClaimRow): void {
   if (row === undefined) return;
   const key = keyOf.claim(row);
   claims.queueChanged();
+  noteBorrower(state, key);
   const isSame = before && after && before.seq === after.seq && shapeOf(before) === shapeOf(after);
   const mayPassNow = !isSame || before.backfillMs !== after.backfillMs;
   if (after && mayPassNow && state.tables.plan.get(key)?.declinedPasses)

@@ -29,6 +29,7 @@ import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { isAtStake } from "./contest.ts";
+import { resourcesOf } from "./cpu-loans.ts";
 import { DELIVERED_MAX, extrasOf } from "./deliver.ts";
 import { creditOf, withKeptQuota } from "./kept-quota.ts";
 import { awaitsQuota } from "./kept-review.ts";
@@ -183,7 +184,7 @@ function offerElsewhere(
 function freeRoomOn(state: MasterState, fitter: Fitter, agent: AgentRow): Resources | undefined {
   const [free, offers] = [state.allocation.free(agent), state.index.offersOfAgent(agent.id)];
   if (free === undefined || offers.some(({ delivery }) => delivery)) return undefined;
-  const room = common(add(free, sumOf(offers.filter(isOrdinary))), fitter.usableOf(agent));
+  const room = common(add(free, resourcesOf(offers.filter(isOrdinary))), fitter.usableOf(agent));
   return fitter.instancesIn(room) > 0 ? fitter.take(room, 1).filter(isScalar) : undefined;
 }
 
@@ -202,11 +203,13 @@ function fitOn(
   const offers = state.index.offersOfAgent(agent.id);
   if (offers.some(({ id }) => rows.some(({ offerId }) => offerId === id))) return undefined;
   const usable = (resources: Resources): Resources => common(resources, fitter.usableOf(agent));
-  const kept = usable(sumOf(rows));
+  const kept = usable(resourcesOf(rows));
   const hold = holdOn(state, claim, agent.id);
   const held = hold && !isAtStake(state, hold) ? hold.resources : NO_RESOURCES;
   const more = add(held, usable(state.allocation.free(agent) ?? NO_RESOURCES));
-  const offeredPorts = usable(sumOf(offers.filter(({ delivery }) => !delivery))).filter(isPorts);
+  const offeredPorts = usable(resourcesOf(offers.filter(({ delivery }) => !delivery))).filter(
+    isPorts,
+  );
   const withPorts = add(kept, add(more.filter(isPorts), offeredPorts));
   const own = Math.min(most, fitter.instancesIn(withPorts));
   const room = own > 0 ? withPorts : add(withPorts, more.filter(isScalar));
@@ -228,11 +231,11 @@ function offerFit(
   { outbox, offers }: { readonly outbox: Outbox; readonly offers: number },
 ): void {
   const { tables, claims } = turn.state;
-  const keptPorts = sumOf(rows).filter(isPorts);
+  const keptPorts = resourcesOf(rows).filter(isPorts);
   const withPorts = claim.ports !== undefined && portFits(claim.ports, keptPorts) < instances;
   const hold = holdOn(turn.state, claim, agent.id);
   if (hold) {
-    const added = add(without(scalars, sumOf(rows)), hold.resources.filter(isPorts));
+    const added = add(without(scalars, resourcesOf(rows)), hold.resources.filter(isPorts));
     tables.hold.put({ ...hold, resources: without(hold.resources, added) });
   }
   const reserved = reservedOn(turn, claim, agent);
@@ -290,10 +293,6 @@ function holdOn({ index }: MasterState, { frameworkId, id }: ClaimRow, agentId: 
   return index
     .holdsOfAgent(agentId)
     .find((hold) => hold.frameworkId === frameworkId && hold.claimId === id);
-}
-
-function sumOf(rows: readonly { readonly resources: Resources }[]): Resources {
-  return rows.reduce((sum, { resources }) => add(sum, resources), NO_RESOURCES);
 }
 
 function isScalar({ kind }: Resources[number]): boolean {

@@ -24,6 +24,7 @@ import { claimKey, taskKey } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { KEPT_BYTES } from "../state/usage.ts";
 import { noteFreedQuota } from "./at-limit.ts";
+import { settleLoans } from "./cpu-loans.ts";
 import { invite, setAsideOn } from "./every-agent.ts";
 import { keptTouchedBy } from "./kept-offers.ts";
 import { graceFrom, keepableIn, reviewKept, shrink } from "./kept-review.ts";
@@ -55,10 +56,14 @@ function settleRows(turn: Turn): void {
     else if (tables.everyAgent.size > 0 && enters(before as AgentRow, after as AgentRow))
       entering.add((after as AgentRow).id);
   }
-  if (tables.kept.size + entering.size === 0) return;
+  if (tables.kept.size + entering.size === 0) {
+    settleLoans(turn);
+    return;
+  }
   const launches = launchesIn(state.changes);
   if (state.allocation.hasQuota()) spendQuota(state, launches);
   for (const change of [...state.changes]) noteOther(turn, change, launches);
+  settleLoans(turn);
   const isRestart = state.startedMs === turn.nowMs;
   const touched = isRestart ? tables.kept.rows() : state.changes.flatMap(touchedBy(state));
   reviewKept(turn, touched);

@@ -27,13 +27,13 @@ export class Outbox {
     { frameworkId, role }: Client,
     agent: AgentRow,
     resources: Resources,
-    terms: Pick<OfferRow, "delivery" | "untilMs" | "contest">,
+    terms: Pick<OfferRow, "delivery" | "untilMs" | "contest" | "loan">,
   ): OfferRow {
     const { state, nowMs } = this.#turn;
     const framework = defined(state.tables.framework.get(frameworkId), "a client has a framework");
     const isWanted =
       terms.contest && isWantedByEvictor(this.#turn, { framework, role, agent, resources });
-    const made = makeOffer(this.#turn, framework, role, agent, resources);
+    const made = makeOffer(this.#turn, framework, role, agent, resources, terms.loan);
     const timeoutAtMs = least([
       made.timeoutAtMs,
       terms.untilMs,

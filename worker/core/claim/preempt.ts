@@ -12,12 +12,13 @@ import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { defined } from "../../std/assert.ts";
 import type { Change } from "../../std/table.ts";
-import { unitOf } from "../facts/claim.ts";
+import { isReclaimOnFor, unitOf } from "../facts/claim.ts";
 import { noticeOf } from "../facts/role.ts";
 import { holdsResources, isEndless } from "../facts/task.ts";
 import { backoffOf } from "../offer/backoff.ts";
 import {
   announce,
+  informService,
   markExecutor,
   markVictim,
   repeatNotices,
@@ -133,7 +134,7 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
   const key = keyOf.claim(claim);
   const entitlement = new Entitlement(state, claim);
   const isInQueue = state.claims.ranks.has(key);
-  const isReclaimOn = state.tables.cluster.get("cluster")?.sharing?.reclaimAfterMs !== undefined;
+  const isReclaimOn = isReclaimOnFor(state, claim);
   const victims = () => state.index.victims(key);
   for (const members of unitsIn(victims())) {
     // Its victims' notices are what has ended a role's right to reclaim.
@@ -175,10 +176,9 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
     state.claims.passed = new Set();
     state.claims.queueChanged();
   }
-  announce(
-    turn,
-    marked.filter((task) => isFresh.has(task.seq) && !spared.has(task)),
-  );
+  const added = marked.filter((task) => isFresh.has(task.seq) && !spared.has(task));
+  announce(turn, added);
+  if (added.length > 0) informService(turn, claim, lastEndOf(added));
 }
 
 /**
@@ -239,7 +239,8 @@ function awaitsOwnTeam({ tables, index, allocation }: MasterState, claim: ClaimR
   const isLimited =
     tables.role.get(claim.role)?.personLimit !== undefined &&
     builtInOfPrincipal(tables.framework.get(claim.frameworkId)?.principal) === "runs";
-  if (!isLimited && !allocation.hasQuota() && tables.belowDue.size === 0) return false;
+  const mayReclaim = claim.reclaims || tables.belowDue.size > 0;
+  if (!isLimited && !allocation.hasQuota() && !mayReclaim) return false;
   return tables.plan.rows().some((plan) => {
     if (plan.offered === 0 && !isLimited) return false;
     const other = tables.claim.get(keyOf.plan(plan));

@@ -13,7 +13,7 @@ import {
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { allocationOf } from "../allocator/allocation.ts";
-import { isOwed } from "../facts/claim.ts";
+import { isOwed, isReclaimOnFor } from "../facts/claim.ts";
 import { noticeOf, outranks } from "../facts/role.ts";
 import { holdsResources, isEndless } from "../facts/task.ts";
 import { isOrdinary, rescindOffer } from "../offer/offer.ts";
@@ -184,7 +184,7 @@ function lastingOutside(
 ): number {
   const { tables, claims } = state;
   const use = allocationOf(state).roleUse();
-  const isReclaimOn = tables.cluster.get("cluster")?.sharing?.reclaimAfterMs !== undefined;
+  const isReclaimOn = isReclaimOnFor(state, claim);
   const mayEnd = (role: string): boolean =>
     hasFinishing(state, role) ||
     (noticeOf(tables.role, role) !== undefined &&

@@ -135,7 +135,6 @@ export class Rivals {
     const { allocation, claims, index, tables } = state;
     if (isWithinGuarantee(state, claim) || index.hasVictims(keyOf.claim(claim))) return false;
     const { reclaimAfterMs = Infinity } = tables.cluster.get("cluster")?.sharing ?? {};
-    const isReclaimOn = reclaimAfterMs < Infinity && claims.mayPreempt;
     const mayBeGuaranteed = (other: ClaimRow): boolean => {
       const team = topRole(other.role);
       const { guarantees = {} } = tables.role.get(team)?.quota ?? {};
@@ -145,13 +144,13 @@ export class Rivals {
         quantityOf(guarantees, kind);
       return team !== topRole(claim.role) && kinds.length > 0 && kinds.every(fits);
     };
-    const mayReclaim = ({ role }: ClaimRow): boolean =>
+    const mayReclaim = ({ role, reclaims }: ClaimRow): boolean =>
       role !== claim.role &&
       !outranks(state, claim.role, role) &&
-      (tables.belowDue.has(role) || this.#nowMs + reclaimAfterMs <= startMs);
+      (reclaims || tables.belowDue.has(role) || this.#nowMs + reclaimAfterMs <= startMs);
     return [...claims.ranks.keys()]
       .flatMap((key) => tables.claim.get(key) ?? [])
-      .some((it) => mayBeGuaranteed(it) || (isReclaimOn && mayReclaim(it)));
+      .some((it) => mayBeGuaranteed(it) || (claims.mayPreempt && mayReclaim(it)));
   }
 
   /**

@@ -33,6 +33,7 @@ import { evictFor, gainsByEvicting } from "./evict.ts";
 import { fill } from "./fill.ts";
 import { displacesInVain } from "./hold-quota.ts";
 import { deliverKept, noteKept } from "./kept-offers.ts";
+import { noteBorrower, offerLoans } from "./loan-offers.ts";
 import { countOf, Fitter } from "./openings.ts";
 import { Outbox } from "./outbox.ts";
 import { reviewPartialPlans } from "./partial.ts";
@@ -73,6 +74,7 @@ export function settleClaims(turn: Turn, { mayPlan }: { readonly mayPlan: boolea
   if (state.tables.claim.size === 0 && state.claims.isNew) return 0;
   if (state.claims.isNew) {
     restorePrecedence(state);
+    for (const row of state.tables.claim.values()) noteBorrower(state, keyOf.claim(row));
     for (const row of state.tables.keep.values()) noteKept(state, keyOf.keep(row));
   }
   state.claims.isNew = false;
@@ -180,7 +182,7 @@ class Planner {
     claims.work -= 10 + Math.floor(claims.ranks.size / 4);
     if (claims.isQuotaFreed) for (const agentId of claims.capped) claims.toFill.add(agentId);
     claims.isQuotaFreed = false;
-    // 1. Offer what is kept for a claim, or the claim would hold and preempt for it again.
+    // 1. Offer what is kept for a claim or lent to it, or it would hold and preempt for it again.
     if (claims.toDeliverKept.size > 0) this.#deliverKept();
     // 2. Fill the holds that could wait, such as new ones.
     else if (claims.toFill.size > 0) this.#some(claims.toFill, refill);
@@ -374,7 +376,9 @@ class Planner {
   #deliverKept(): void {
     this.#some(this.#claims.toDeliverKept, (key) => {
       const claim = this.#state.tables.claim.get(key);
-      if (claim !== undefined) deliverKept(this.#turn, claim, this.#outbox);
+      if (claim === undefined) return;
+      deliverKept(this.#turn, claim, this.#outbox);
+      offerLoans(this.#turn, claim, this.#outbox);
     });
     this.#outbox.send();
   }

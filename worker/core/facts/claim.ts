@@ -131,3 +131,7 @@ export function claimantOf(
     ...(isHidden && { alias: `claim-${claim.seq}` }),
   };
 }
+
+export function isReclaimOnFor({ tables }: MasterState, { reclaims }: ClaimRow): boolean {
+  return reclaims ?? tables.cluster.get("cluster")?.sharing?.reclaimAfterMs !== undefined;
+}

@@ -5,8 +5,10 @@ import { serviceClaimId } from "../../protocol/claim-limits.ts";
 import type { AgentId, ExecutorId } from "../../protocol/ids.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
+import { add } from "../../resources/algebra.ts";
 import type { Resources } from "../../resources/resource.ts";
 import type { Row } from "../../std/table.ts";
+import type { CpuLoan } from "../state/claim-rows.ts";
 import type { KeptRow } from "../state/kept-rows.ts";
 import { type Client, expectsTaskLost, type FrameworkRow, type TaskRow } from "../state/rows.ts";
 import type { Tables } from "../state/tables.ts";
@@ -44,6 +46,13 @@ export interface Holder extends Client {
   readonly agentId: AgentId;
   readonly resources: Resources;
   readonly author?: string;
+  readonly loan?: CpuLoan | undefined;
+}
+
+/** The holder at its full size. Shares and quotas count borrowed CPUs too. */
+export function withLoan<H extends Pick<Holder, "resources" | "loan">>(holder: H): H {
+  const { resources, loan } = holder;
+  return loan ? { ...holder, resources: add(resources, loan.cpus), loan: undefined } : holder;
 }
 
 export function holdersIn({ task, offer, executor, kept }: Tables): readonly Holder[] {

@@ -22,8 +22,10 @@ import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { common } from "../../resources/algebra.ts";
 import { pooled } from "../../resources/shared.ts";
 import { err, ok, type Result } from "../../std/result.ts";
+import { beginLoan } from "../claim/cpu-loans.ts";
 import { authorInRole } from "../facts/authors.ts";
 import { hasCapability } from "../facts/framework.ts";
+import { withLoan } from "../facts/task.ts";
 import { noteAnswer, type Pool } from "../offer/offer.ts";
 import {
   addFilter,
@@ -89,6 +91,7 @@ export function accept(turn: Turn, framework: FrameworkRow, call: scheduler.Call
       reportRefusal(turn, framework, operation, { state: "TASK_DROPPED", reason, message });
     return message === undefined;
   });
+  const changesBefore = turn.state.changes.length;
   let left = pool;
   for (const operation of wellFormed) {
     const before = left;
@@ -100,6 +103,7 @@ export function accept(turn: Turn, framework: FrameworkRow, call: scheduler.Call
   }
   if (left !== pool) {
     for (const offer of offers) noteAnswer(turn, offer, "USED");
+    for (const { loan } of offers) if (loan) beginLoan(turn.state, first, loan, changesBefore);
     endBackoff(turn, framework.id);
   }
   // Converted resources that no task took are offered again at once.
@@ -234,7 +238,7 @@ export function takeOffers(
   // Offers end with their agent, and an accepted offer is outstanding until now.
   if (first === undefined || agent === undefined)
     return err("The agent that these offers belong to was removed");
-  const resources = pooled(offers.map((offer) => offer.resources));
+  const resources = pooled(offers.map((offer) => withLoan(offer).resources));
   return ok({ first, offers, pool: { agent, role: first.role, resources } });
 }
 

@@ -21,6 +21,7 @@ import { agentAttributes, agentDomain, unavailabilityOf } from "../facts/agent.t
 import { frameworkInfo, hasCapability, runsBatchWork } from "../facts/framework.ts";
 import { lacksIn } from "../facts/isolation.ts";
 import { peopleTermsOf } from "../facts/people.ts";
+import { withLoan } from "../facts/task.ts";
 import { mayTakeBack } from "../share/take-back.ts";
 import type { AgentRow, FrameworkRow, OfferRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -88,6 +89,7 @@ function withTerms(
         claim_offers: delivery.offers,
         ...deadline,
         ...(delivery.isKept && { kept: true }),
+        ...(offer.loan && { lender: offer.loan.taskId }),
       }
     : isLent(state, offer) && { guarantee_lent: true };
   if (!terms && !isBelowShare) return message;
@@ -254,7 +256,7 @@ function makeParts(agent: AgentRow): Parts {
 const RENDERED_MAX = 8;
 
 function renderedOf(parts: Parts, offer: OfferRow, form: Form): mesos.Resource[] {
-  const { resources } = offer;
+  const { resources } = withLoan(offer);
   const { refined } = form;
   const role = form.multiRole ? offer.role : undefined;
   if (parts.renderings === undefined || !isSame(parts.renderings.of, resources))

@@ -27,6 +27,7 @@ export function makeOffer(
   role: string,
   agent: AgentRow,
   resources: Resources,
+  loan?: OfferRow["loan"],
 ): OfferRow {
   const { state, nowMs } = turn;
   const timeoutMs = state.settings.offerTimeoutMs;
@@ -41,6 +42,7 @@ export function makeOffer(
     resources: state.shared.resources(resources),
     createdMs: nowMs,
     timeoutAtMs: timeoutMs === undefined ? undefined : nowMs + timeoutMs,
+    ...(loan && { loan }),
   });
 }
 

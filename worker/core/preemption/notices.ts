@@ -7,12 +7,14 @@
  * answers to them change nothing.
  */
 
+import { PREEMPTION_NOTICE, type PreemptionNotice } from "../../protocol/claim-limits.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
+import { encodeUtf8 } from "../../protocol/wire/utf8.ts";
 import { renderResources } from "../../resources/render.ts";
 import { defined } from "../../std/assert.ts";
 import { claimantOf } from "../facts/claim.ts";
-import { wantsNotice } from "../facts/framework.ts";
+import { runsServices, wantsNotice } from "../facts/framework.ts";
 import { executorOf, holdsResources } from "../facts/task.ts";
 import { enqueueCommand } from "../relay/commands.ts";
 import type { ClaimRow, Preemption } from "../state/claim-rows.ts";
@@ -65,6 +67,15 @@ export function announce(turn: Turn, victims: readonly TaskRow[]): void {
     kill(turn, task, noticeMs);
   }
   sendNotices(turn, notified);
+}
+
+/** An update that knows of its victims waits for them, instead of making room by itself. */
+export function informService(turn: Turn, claim: ClaimRow, endsMs: number): void {
+  const framework = turn.state.tables.framework.get(claim.frameworkId);
+  if (framework === undefined || !runsServices(framework)) return;
+  const data = encodeUtf8(JSON.stringify({ claimId: claim.id, endsMs } satisfies PreemptionNotice));
+  const message = { agent_id: { value: "" }, executor_id: { value: PREEMPTION_NOTICE }, data };
+  sendEvent(turn, framework, { type: "MESSAGE", message });
 }
 
 /** Kills a task on spare CPUs for the claim, without notice. */

@@ -74,7 +74,15 @@ export function validateRequests(
   for (const claim of [...claims, ...every_agent]) {
     const read = roles.has(claim.role) ? readClaim(claim) : err(`has ${notSubscribed(claim.role)}`);
     if (!read.ok) return err(`claim '${claim.id}' ${read.error}`);
-    asked.push({ ...read.value, ...namesOf(framework, claim) });
+    const { lenders = [], loans = 1, reclaims } = claim;
+    if ((lenders.length > 0 || reclaims) && builtInOfPrincipal(framework.principal) !== "services")
+      return err(`claim '${claim.id}' has lenders or reclaims, which only services can use`);
+    asked.push({
+      ...read.value,
+      ...namesOf(framework, claim),
+      ...(lenders.length > 0 && { loans: { count: loans, lenders } }),
+      ...(reclaims && { reclaims }),
+    });
   }
   const keeps: AskedKeep[] = [];
   for (const { id, role, resources = {} } of keep) {

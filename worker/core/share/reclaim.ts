@@ -22,7 +22,7 @@ import type { MasterState } from "../state/state.ts";
 import { claimKey } from "../state/tables.ts";
 import { type Branch, FairShares, feasibleClaims, partsOf } from "./fair-shares.ts";
 
-type Claiming = Pick<ClaimRow, "role" | "resources" | "together" | "count"> &
+type Claiming = Pick<ClaimRow, "role" | "resources" | "together" | "count" | "reclaims"> &
   Partial<Pick<ClaimRow, "frameworkId" | "id">>;
 
 export interface Bounds {
@@ -72,10 +72,10 @@ function isInput({ table, before, after }: Change): boolean {
   return old?.obstacle?.type !== now?.obstacle?.type || !old?.declines !== !now?.declines;
 }
 
-/** Undefined unless the claim's role has been below its fair share for long enough. */
+/** Undefined unless the claim's role has been below its fair share for as long as it must wait. */
 export function reclaimOf(state: MasterState, claim: Claiming): Reclaim | undefined {
   const { belowDue } = state.tables;
-  return belowDue.size > 0 && belowDue.get(claim.role)?.isReclaiming
+  return claim.reclaims || (belowDue.size > 0 && belowDue.get(claim.role)?.isReclaiming)
     ? gapOf(state, claim)
     : undefined;
 }

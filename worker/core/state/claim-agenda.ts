@@ -128,6 +128,8 @@ export class ClaimAgenda {
   toRescind = new Set<string>();
   /** Claims that may be able to use what is kept for them. */
   toDeliverKept = new Set<string>();
+  /** Claims that list lenders. */
+  borrowing = new Set<string>();
   /** Claims that may be able to pass, in order. */
   toPass = new Set<string>();
   /** Claims that found no plan, and need not look again until there may be more room. */

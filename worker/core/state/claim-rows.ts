@@ -29,6 +29,10 @@ export interface ClaimRow extends Row {
   readonly backfillMs?: number;
   /** Its framework may yet put other waiting work first. */
   readonly mayYield?: true;
+  /** Up to `count` of its instances may each borrow the CPUs of one of these tasks. */
+  readonly loans?: { readonly count: number; readonly lenders: readonly string[] };
+  /** It reclaims its role's fair share at once, even if the policy has reclaiming turned off. */
+  readonly reclaims?: true;
   /** Thousandths, for each instance. */
   readonly resources: Quantities;
   /** The host ports of each instance; 0 stands for any. With a fixed one, `perAgent` is 1. */
@@ -117,6 +121,16 @@ export interface Delivery {
   readonly isKept?: true;
   /** The room is not from the claim's plan, which stays as it is; see `claim/pass.ts`. */
   readonly isPassing?: true;
+}
+
+/** CPUs that a row uses beyond its `resources`, which the agent counts only for the lender. */
+export interface CpuLoan {
+  readonly taskId: string;
+  /** The lender is all that runs under this executor ID, which a command task has too. */
+  readonly executorId: string;
+  readonly cpus: Resources;
+  /** The claim of both, if they belong to one service. The borrower then inherits the CPUs. */
+  readonly sharedClaimId?: string;
 }
 
 /** Why a claim holds nothing. Amounts are thousandths. */

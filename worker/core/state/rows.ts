@@ -32,6 +32,7 @@ import type { AuthorLimitRow, BuiltInRow } from "./built-in-rows.ts";
 import type {
   BudgetRow,
   ClaimRow,
+  CpuLoan,
   Delivery,
   HoldRow,
   PlanRow,
@@ -212,6 +213,7 @@ export interface OfferRow extends Row {
   /** When the offer is rescinded; absent = never. */
   readonly timeoutAtMs?: number;
   readonly delivery?: Delivery;
+  readonly loan?: CpuLoan;
   /** Marks a backfill offer, whose tasks must end by this time. */
   readonly untilMs?: number;
   /** Marks an offer of what a claim waits for, to a client that is ahead of the claim. */
@@ -260,6 +262,7 @@ export interface TaskRow extends Row {
   /** Absent if it refers to no secret. */
   readonly secretUse?: SecretUse;
   readonly terms?: TaskTerms;
+  readonly loan?: CpuLoan | undefined;
   readonly preemption?: Preemption | undefined;
   /** The latest kill request by an operator; `principal` is absent if anonymous. */
   readonly killedBy?: { readonly principal?: string; readonly atMs: number };
@@ -283,6 +286,7 @@ export interface ExecutorRow extends Row {
   /** The role its own resources are allocated to. */
   readonly role: string;
   readonly resources: Resources;
+  readonly loan?: CpuLoan | undefined;
   /** It is shut down after its notice. `dueMs` is absent once the shutdown is sent. */
   readonly preemption?: { readonly endsMs: number; readonly dueMs?: number };
 }

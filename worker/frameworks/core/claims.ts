@@ -236,7 +236,7 @@ export class Claims {
       if (needs.spare) continue;
       const sizes = firsts.get(needs.role) ?? new Map<string, Size>();
       firsts.set(needs.role, sizes);
-      if (each.isKept) {
+      if (hasOwnClaim(each)) {
         // A claim that is withdrawn for a moment loses what it has collected for other instances.
         const afterMs = this.has(id) ? 0 : each.claimAfterMs;
         sizes.set(id, { first: each, isDue: isDue(sinceMs, afterMs), others: 0 });
@@ -323,7 +323,12 @@ function byRank(roles: readonly ReadonlyMap<string, Size>[]): Pending[] {
       });
   });
   let left = CLAIMS_MAX;
-  return ranked.sort((a, b) => a.rank - b.rank).filter(({ isKept }) => isKept || left-- > 0);
+  return ranked.sort((a, b) => a.rank - b.rank).filter((it) => hasOwnClaim(it) || left-- > 0);
+}
+
+/** Another claim of the same size cannot stand for it. */
+function hasOwnClaim({ isKept, loans, reclaims }: Pending): boolean {
+  return Boolean(isKept || loans || reclaims);
 }
 
 function standingOf({ id, place }: Pending, avoided: Avoided | undefined): Standing {

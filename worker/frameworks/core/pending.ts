@@ -42,6 +42,10 @@ export interface Pending {
   readonly claimAfterMs?: number | undefined;
   /** The master may be keeping resources under its id, so it needs a claim of its own. */
   readonly isKept?: boolean | undefined;
+  /** Up to `count` instances may each borrow the CPUs of one of these tasks. Only for services. */
+  readonly loans?: { readonly count: number; readonly lenders: readonly string[] } | undefined;
+  /** It may preempt up to its role's fair share, whatever the policy says. Only for services. */
+  readonly reclaims?: boolean | undefined;
   /** All instances start at once, or none. Such work is claimed without delay. */
   readonly together?: boolean | undefined;
   readonly perAgent?: number | undefined;
@@ -147,6 +151,9 @@ export function claimOf(
     limit_seconds: validLimit(limitSeconds),
     backfill_seconds: validLimit(pending.shortestSeconds),
     may_yield: pending.place === "OPEN" || undefined,
+    lenders: pending.loans?.lenders,
+    loans: pending.loans?.count,
+    reclaims: pending.reclaims || undefined,
     backlog: Math.min(pending.backlog ?? 0, BACKLOG_MAX) || undefined,
     similar: Math.min(pending.similar ?? 0, BACKLOG_MAX) || undefined,
   });

@@ -37,6 +37,9 @@ export interface Claim {
   readonly launched?: number;
   readonly backfill_seconds?: number;
   readonly may_yield?: boolean;
+  readonly lenders?: readonly string[];
+  readonly loans?: number;
+  readonly reclaims?: boolean;
 }
 
 /** `rimrock.sharing.Budget` */
@@ -67,6 +70,7 @@ export interface OfferTerms {
   readonly wanted_by_others?: boolean;
   readonly preempting?: Readonly<Record<string, number>>;
   readonly holding?: readonly string[];
+  readonly lender?: string;
 }
 
 /** `rimrock.sharing.FleetTerms` */

@@ -21,6 +21,12 @@ export interface RimrockOptions extends NetworkOptions {
    * 0 means no limit. Default: 20.
    */
   readonly crashLimit: number;
+  /**
+   * What an update does on a full cluster. With `borrow`, a new instance shares an old one's CPUs.
+   * With `stop-first`, a quarter of the instances also stop first if that is not enough. Both need
+   * a deadline. Default: `stop-first`, or `wait` if the definition has an `upgradeStrategy`.
+   */
+  readonly whenFull?: "stop-first" | "borrow" | "wait" | undefined;
   /** Runs one instance on every agent where it fits. `instances` is then 1, or 0 to stop it. */
   readonly everyAgent: boolean;
   /**

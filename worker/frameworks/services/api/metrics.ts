@@ -11,7 +11,8 @@ import {
 import { BUCKETS_MS, requestsIn, TALLY, type Tally } from "../../../protocol/link/traffic.ts";
 import { serviceStates } from "../../../protocol/services/answers.ts";
 import { parametersOf } from "../../route.ts";
-import { listServices } from "../core/selectors.ts";
+import { loansOf } from "../core/instances/loans.ts";
+import { instancesOfService, listServices } from "../core/selectors.ts";
 import { TOTAL_KEY } from "../core/traffic.ts";
 import type { Asking } from "./asking.ts";
 import { listedService } from "./shapes.ts";
@@ -27,6 +28,10 @@ const wanted = gauge("service_instances_wanted", "Desired instances of the servi
 const ready = gauge(
   "service_instances_ready",
   "Instances that are running and pass all their checks.",
+);
+const borrowing = gauge(
+  "service_instances_borrowing",
+  "Instances that run on another instance's CPUs; absent outside a deployment.",
 );
 
 const requests = counter(
@@ -66,10 +71,15 @@ export function metrics(asking: Asking<"GET /services/metrics">): Response {
     ...services.filter(({ counts }) => counts.ready >= counts.wanted),
   ].slice(0, SERVICES_MAX);
   const { tallies = {} } = state.cold.traffic.get(TOTAL_KEY) ?? {};
-  for (const { id: service, role, counts, pool } of shown) {
+  for (const { id: service, role, counts, pool, deployment } of shown) {
     if (tallies[service]) addTraffic(into, tallies[service], { service, role });
     into.add(wanted, counts.wanted, { service, role });
     into.add(ready, counts.ready, { service, role });
+    if (deployment)
+      into.add(borrowing, loansOf(state, instancesOfService(state, service)).length, {
+        service,
+        role,
+      });
     for (const [field, metric] of POOL_GAUGES) {
       const value = pool?.[field];
       if (value !== undefined) into.add(metric, value, { service, role });

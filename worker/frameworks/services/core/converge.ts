@@ -14,7 +14,7 @@ import { isInProject } from "../model/project.ts";
 import { gaugeTimesOf, setGauges } from "./autoscaling/gauges.ts";
 import { poolTimesOf, steerPool } from "./autoscaling/pool.ts";
 import { backupTimesOf, scheduleBackups } from "./backups/schedule.ts";
-import { isRequiredTo, whyHopeless } from "./deploying/conditions.ts";
+import { whyHopeless } from "./deploying/conditions.ts";
 import { hasPassed } from "./deploying/deadlines.ts";
 import {
   advanceDeployment,
@@ -25,13 +25,16 @@ import {
 import { expireOneOff, expiryMsOf, forgetOneOff } from "./deploying/one-offs.ts";
 import { failDeployment } from "./deploying/roll-back.ts";
 import { schedulePurge } from "./deploying/save.ts";
+import { isRequiredTo } from "./facts/dependents.ts";
 import { crashLoopText } from "./instances/backoff.ts";
+import { endLoans } from "./instances/loans.ts";
 import { move } from "./instances/moves.ts";
 import { announceRecovery, recoveryMsOf, resolveFailure } from "./instances/recovery.ts";
 import { policyTimesOf, setRestartPolicies } from "./instances/restart-policies.ts";
 import { replace, updateInPlace } from "./instances/rolling.ts";
 import { scale } from "./instances/scale.ts";
 import { keepMembers } from "./instances/sets.ts";
+import { reviewStall, roomTimesOf } from "./instances/stalls.ts";
 import { failedRunText, runStateOf, runStep } from "./instances/steps.ts";
 import { announceStuck } from "./instances/stuck.ts";
 import { needsTending, tendAll, timesOf } from "./instances/tend.ts";
@@ -65,11 +68,13 @@ export function converge(turn: Turn, serviceId: string): void {
     detachUnusable,
     steerPool,
     expireOneOff,
+    endLoans,
     keepCount,
     reuseKeptVolumes,
     adoptFromStrayTasks,
     verifyRecords,
     updateOld,
+    reviewStall,
     setGauges,
     setRestartPolicies,
     judgeRollout,
@@ -248,6 +253,7 @@ function rest(turn: Turn, replicas: Replicas): void {
   const kept = keptOf(state, replicas);
   times.push(...problemTimesOf(state, reviewed, replicas), kept?.untilMs ?? Infinity);
   for (const ms of [
+    ...roomTimesOf(state, replicas),
     ...poolTimesOf(replicas),
     ...gaugeTimesOf(replicas),
     ...policyTimesOf(replicas),

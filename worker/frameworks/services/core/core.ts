@@ -3,6 +3,7 @@
  * `converge` moves each dirty service towards its target.
  */
 
+import { PREEMPTION_NOTICE } from "../../../protocol/claim-limits.ts";
 import { ROLES_PER_FRAMEWORK } from "../../../protocol/limits.ts";
 import { SECRET_SET } from "../../../protocol/secrets.ts";
 import { VOLUME_SYNC } from "../../../protocol/volume-sync.ts";
@@ -17,6 +18,7 @@ import { holdUntilMs } from "./facts/writers.ts";
 import { retryUsersOf } from "./instances/backoff.ts";
 import { budgetsOf, stopPreempted } from "./instances/preemption.ts";
 import { findTasksWithoutPolicy } from "./instances/restart-policies.ts";
+import { hearPreemption } from "./instances/stalls.ts";
 import { newStop, putInstance } from "./lifecycle/instances.ts";
 import { askAboutAgents, hearOfAgent, isAboutAgent, loseAgent } from "./placing/agents.ts";
 import { everyAgentServices, pendingServices, waitingServices } from "./placing/claims.ts";
@@ -165,6 +167,7 @@ function handleEvent(turn: Turn, event: OtherEvent): void {
       if (agentId === "") {
         if (executorId.startsWith(SECRET_SET))
           retryUsersOf(turn, executorId.slice(SECRET_SET.length));
+        else if (executorId === PREEMPTION_NOTICE) hearPreemption(turn, event.data);
         else hearRights(turn, executorId, event.data);
         break;
       }

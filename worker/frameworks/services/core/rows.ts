@@ -20,6 +20,7 @@ import type { Row } from "../../../std/table.ts";
 import type { Author } from "../../core/contract.ts";
 import type { Owned } from "../../core/rights.ts";
 import type { InstanceFailures, Problem, Relapses } from "./rows/problems.ts";
+import type { Kept, RoomSearch } from "./rows/room.ts";
 import type { RenameHistory, VolumeSize } from "./rows/volumes.ts";
 
 /** When a change was accepted, as `2026-01-31T10:11:12.345Z`. No two changes share a version. */
@@ -193,17 +194,6 @@ export interface Scaling {
   readonly reason: string;
 }
 
-/** A task has ended, and the master may be keeping its resources (`placing/kept.ts`). */
-export interface Kept {
-  /** Of the latest such task. */
-  readonly endedMs: number;
-  readonly agentId: string;
-  readonly role: string;
-  readonly untilMs: number;
-  /** The most that the service can use. Absent until the service was looked at again. */
-  readonly resources?: Readonly<Record<string, number>> | undefined;
-}
-
 /** A service needs offers. */
 export interface Want {
   readonly roles: readonly string[];
@@ -212,7 +202,7 @@ export interface Want {
 }
 
 /** A service's action in the current step of a deployment, until that action is done. */
-export interface Rollout {
+export interface Rollout extends RoomSearch {
   readonly deploymentId: string;
   readonly action: ActionType;
   readonly startedMs: number;
@@ -299,6 +289,8 @@ export interface InstanceRow extends Row, RenameHistory {
   readonly isDrained?: boolean | undefined;
   /** After a failure of an old revision, which does not share the backoff. */
   readonly retryMs?: number | undefined;
+  /** It has crashed during an update. Until then, no new instance takes its kept room. */
+  readonly keepsRoomMs?: number | undefined;
   /** Until then, this replacement waits for the unreachable instances of its service. */
   readonly deferredUntilMs?: number | undefined;
   /** An update has stopped it, and its next launch is of the target's version. */
@@ -333,6 +325,8 @@ export interface Launch {
   readonly tasks: readonly Task[];
   /** It has been healthy and ready or, without checks, has run for `proofSeconds`. */
   readonly isProved: boolean;
+  /** The task whose CPUs it was launched on (`instances/loans.ts`). */
+  readonly lender?: string | undefined;
   /** Set once it has left the list of endpoints. */
   readonly stop?: Stop | undefined;
   /** A pool with a `busy` command has stopped it in order to shrink. */

@@ -24,9 +24,12 @@ import { isBeingDrained } from "./placing/maintenance.ts";
 import { staysInPlace } from "./rows/bounds.ts";
 import { hasVolumes, shownState, taskHealth } from "./rows/instance-facts.ts";
 import type { InstanceRow, Launch, Task } from "./rows.ts";
-import { agentOf, definitionOf } from "./selectors.ts";
+import { agentOf, definitionOf, targetOf } from "./selectors.ts";
 import { notifyOfTask, type Turn } from "./turn.ts";
 import { unknownTask } from "./volume-store/orphaned-tasks.ts";
+
+/** An instance that has not restarted so long after its backoff has lost its room. */
+const RESTART_MS = 30_000;
 
 export function handleUpdate(turn: Turn, reported: mesos.TaskStatus): void {
   const before = instanceOf(turn, reported);
@@ -173,6 +176,10 @@ function endLaunch(
     leaveSharedVolumes(turn, instance);
     const freed = stays ? {} : { site: undefined, lostSinceMs: undefined };
     const hasFailed = failed !== undefined || wasKilledUnhealthy(instance.launch, status);
+    const keepsRoom =
+      instance.launch.isProved &&
+      !isPreempted(status) &&
+      targetOf(turn.state, instance.serviceId).rollout;
     putInstance(turn, {
       ...instance,
       ...freed,
@@ -180,6 +187,7 @@ function endLaunch(
       launch: undefined,
       sinceMs: turn.nowMs,
       retryMs,
+      keepsRoomMs: keepsRoom ? (retryMs ?? turn.nowMs) + RESTART_MS : undefined,
       failures: failuresAfter(instance, { hasFailed }),
     });
   }

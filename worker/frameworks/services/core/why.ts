@@ -1,16 +1,19 @@
 /** What a service or an instance waits for, in one sentence. */
 
 import { shortId } from "../../../protocol/ids.ts";
+import { instanceName } from "../../../protocol/services/instance-name.ts";
 import { cutText } from "../../../std/cut-text.ts";
 import { firstLine } from "../../../std/first-line.ts";
 import { formatNumber, formatSpan } from "../../../std/readable.ts";
-import { isRequiredTo, unmetCondition } from "./deploying/conditions.ts";
+import { unmetCondition } from "./deploying/conditions.ts";
+import { isRequiredTo } from "./facts/dependents.ts";
 import { homeText } from "./facts/home.ts";
 import { delayedUntilMs, offerStatisticsOf } from "./facts/queue.ts";
 import { instanceAdvice, instanceMove } from "./facts/restore-advice.ts";
 import { HOLD_TEXT } from "./facts/writers.ts";
 import { crashLoopText, failureClause } from "./instances/backoff.ts";
 import { exitsOf, exitText, isFailure } from "./instances/exits.ts";
+import { loanOf } from "./instances/loans.ts";
 import { hasJustFailed, relapsingUntilMs } from "./instances/relapses.ts";
 import { failedRunText, hasFailed } from "./instances/steps.ts";
 import { instanceLabel, whyStuck } from "./instances/stuck.ts";
@@ -45,7 +48,7 @@ export function whyWaiting(state: State, serviceId: string, nowMs: number): stri
   const replicas = replicasOf(state, serviceId, nowMs);
   if (target.count > 0 && hasFailed(replicas.definition, target)) return failedRunText(target);
   const step = replicas.definition.spec.rimrock.step && replicas.fresh.find(isRunning);
-  if (step) return `The step is running on ${step.site?.hostname}.`;
+  if (step) return `The step is running on ${step.site?.hostname}.${loanText(state, step)}`;
   const [unready] = replicas.pending.filter(({ exit }) => !exit);
   if (unready && replicas.pausedUntilMs(unready) > nowMs)
     return "Paused while its volumes are moved or restored.";
@@ -67,9 +70,11 @@ export function whyWaiting(state: State, serviceId: string, nowMs: number): stri
     const exit = exits.find(isFailure) ?? exits[0];
     if (exit) return exitText(serviceId, exit);
     if (target.rollout && isRequiredTo(state, serviceId, "completed"))
-      return "Other services are waiting for it to exit.";
+      return `Other services are waiting for it to exit.${loanText(state, replicas.fresh[0])}`;
   }
-  const first = behind.find((it) => !it.site || !memberAhead(replicas, it));
+  // The other new instances wait for this loan, and not for an offer.
+  const borrower = behind.find((it) => loanOf(state, it));
+  const first = borrower ?? behind.find((it) => !it.site || !memberAhead(replicas, it));
   const why = first && whyAmongReplicas(state, replicas, first, nowMs);
   if (why !== undefined || isInformed(state) || (!first && !lock)) return why;
   return "The service scheduler is synchronizing task states with the master.";
@@ -200,7 +205,7 @@ function whyAmongReplicas(
   if (launch !== undefined) {
     const isRetry = !launch.stop && hasJustFailed(replicas.target, instance);
     const failure = isRetry ? failureClause(replicas.target.lastFailure) : "";
-    return `${name} on ${site?.hostname} ${launchClause(instance, launch)}${failure}.`;
+    return `${name} on ${site?.hostname} ${launchClause(instance, launch)}${failure}.${loanText(state, instance)}`;
   }
   if (!isWaiting(instance)) return `${name} is stopped; its volumes are kept on ${site?.hostname}.`;
   const blocked = replicas.whyBlocked(instance);
@@ -217,6 +222,17 @@ function whyAmongReplicas(
     ahead &&
     `${name} starts once member ${ahead.member} ${ahead.site ? "is ready" : "has been assigned to an agent"}.`
   );
+}
+
+function loanText(state: State, instance: InstanceRow | undefined): string {
+  const loan = instance && loanOf(state, instance);
+  if (loan === undefined) return "";
+  const { borrower, lender } = loan;
+  const from =
+    lender?.serviceId === borrower.serviceId
+      ? `instance ${instanceName(lender)} until one of the two stops`
+      : `${lender?.serviceId ?? "another service"} until it exits`;
+  return ` The cluster is full, so it borrows the CPUs of ${from}.`;
 }
 
 function launchClause(instance: InstanceRow, { stop, tasks }: Launch): string {

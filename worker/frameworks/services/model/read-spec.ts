@@ -33,6 +33,7 @@ import { absoluteId, parentOf } from "./ids.ts";
 import { type AppUpdate, withoutOldFields } from "./old-fields.ts";
 import { podSchema } from "./pod-schema.ts";
 import type { Reading } from "./tree.ts";
+import { withDefaultWhenFull } from "./when-full.ts";
 
 /** MERGE keeps the stored value of each field that is not given. */
 export type UpdateMode = "REPLACE" | "MERGE";
@@ -108,7 +109,12 @@ export function readApp(
       app.residency ?? (volumes.some(({ persistent }) => persistent) ? RESIDENCY : undefined),
     rimrock,
   });
-  return ok(withDefaultDrain(read, update.rimrock, reading));
+  const drained = withDefaultDrain(read, update.rimrock, reading);
+  const given = {
+    whenFull: update.rimrock?.whenFull,
+    hasStrategy: Boolean(update.upgradeStrategy),
+  };
+  return ok(base && !given.hasStrategy ? drained : withDefaultWhenFull(drained, given, reading));
 }
 
 type Networking = Pick<App, "networks" | "container" | "portDefinitions" | "requirePorts">;
@@ -213,7 +219,9 @@ export function readPod(id: string, document: unknown, reading: Reading): Result
     },
     rimrock,
   };
-  return checked(withDefaultDrain(read, pod.rimrock, reading), [
+  const drained = withDefaultDrain(read, pod.rimrock, reading);
+  const given = { whenFull: pod.rimrock?.whenFull, hasStrategy: Boolean(scheduling.upgrade) };
+  return checked(withDefaultWhenFull(drained, given, reading), [
     ...eachBelow("/containers", pod.containers, ({ files = [], volumeMounts }) =>
       fileProblems(
         files,

@@ -134,6 +134,7 @@ export const rimrock = fields({
   drainSeconds: v.optional(duration(amount(0))),
   proofSeconds: v.optional(duration(amount(0))),
   crashLimit: v.optional(whole(0)),
+  whenFull: v.optional(oneOf("stop-first", "borrow", "wait")),
   everyAgent: v.optional(flag),
   step: v.optional(flag),
   restart: v.optional(oneOf("always", "on-failure", "no")),

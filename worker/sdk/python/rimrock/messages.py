@@ -1176,6 +1176,9 @@ class Claim(_Claim, total=False):
     launched: int
     backfill_seconds: float
     may_yield: bool
+    lenders: list[str]
+    loans: int
+    reclaims: bool
 
 
 class Budget(TypedDict):
@@ -1417,6 +1420,7 @@ class OfferTerms(TypedDict, total=False):
     wanted_by_others: bool
     preempting: dict[str, float]
     holding: list[str]
+    lender: str
 
 
 class _Offer(TypedDict):

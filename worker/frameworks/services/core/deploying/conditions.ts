@@ -5,8 +5,8 @@
 
 import type { Dependency } from "../../../../protocol/services/policies.ts";
 import { instancesOf } from "../../../../protocol/services/run-spec.ts";
-import { parentOf } from "../../model/ids.ts";
 import { conditionsOf } from "../../model/lifecycle.ts";
+import { isRequiredTo } from "../facts/dependents.ts";
 import { exitText, isFailure } from "../instances/exits.ts";
 import { hasFailed, runStateOf } from "../instances/steps.ts";
 import type { Replicas } from "../lifecycle/replicas.ts";
@@ -64,15 +64,6 @@ function progressOf(state: State, id: string, condition: Condition): Progress {
 function hasStarted({ launch, incarnation, exit }: InstanceRow): boolean {
   const endedLaunches = incarnation - Number(launch !== undefined);
   return endedLaunches > 0 || !!exit || launch?.tasks[0]?.startedMs !== undefined;
-}
-
-/** Whether a service of the same group requires that condition of this one. */
-export function isRequiredTo({ services, index }: State, id: string, wanted: Condition): boolean {
-  return [...index.servicesOfGroup.get(parentOf(id))].some((other) => {
-    const spec = services.get(other)?.spec;
-    const found = spec?.rimrock.dependsOn && instancesOf(spec) > 0 && conditionsOf(spec).get(id);
-    return found && found.condition === wanted && found.required !== false;
-  });
 }
 
 /** Why the service's action cannot succeed without a change, in sentences. */

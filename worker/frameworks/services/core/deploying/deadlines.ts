@@ -68,6 +68,9 @@ function postponeDeadlines(turn: Turn, byMs: number): void {
     // The deployment may have begun during the outage.
     const latestMs = deadlineOf(turn, definitionAt(state, id, version)) ?? Infinity;
     const deadlineMs = Math.min(rollout.deadlineMs + byMs, latestMs);
-    state.targets.put({ ...target, rollout: { ...rollout, deadlineMs } });
+    // Nor does the outage count as a wait for room.
+    const stall = rollout.stall?.state === "WAITING" ? undefined : rollout.stall;
+    if (stall !== rollout.stall) turn.dirty.add(id);
+    state.targets.put({ ...target, rollout: { ...rollout, deadlineMs, stall } });
   }
 }

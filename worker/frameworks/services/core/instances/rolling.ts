@@ -10,12 +10,15 @@ import { definitionAt, isInformed } from "../selectors.ts";
 import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import { addInstances, inKillOrder, retireSurplus, shrink } from "./scale.ts";
+import { stoppedFirst } from "./stalls.ts";
 
 /** Starts new instances beside the old ones. */
 export function replace(turn: Turn, replicas: Replicas): void {
   const { target, definition, fresh, old } = replicas;
   const { count, rollout: { canaries, isRollBack, startedMs = 0 } = {} } = target;
-  const { minHealthy, maxCapacity } = rollingBounds(definition.spec, { count, isRollBack });
+  const bounds = rollingBounds(definition.spec, { count, isRollBack });
+  const { maxCapacity } = bounds;
+  const minHealthy = Math.min(bounds.minHealthy, count - stoppedFirst(turn.state, replicas));
   const wanted = Math.min(count, canaries ?? count);
   const proven = provenOf(turn.state, replicas);
   // More of a version that does not work would only take the agents that the proven one needs.

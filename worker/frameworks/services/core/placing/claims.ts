@@ -11,12 +11,15 @@ import type { Wishes } from "../../../core/claims.ts";
 import type { Pending } from "../../../core/pending.ts";
 import { needsFor } from "../../../core/tenants.ts";
 import { needsOf } from "../../model/needs.ts";
+import { quarterOf } from "../../model/when-full.ts";
 import { provenOf } from "../autoscaling/pool.ts";
 import { findStandalone } from "../facts/copies.ts";
 import { isTied, projectNeeds, tiedServices } from "../facts/home.ts";
 import { delayedUntilMs } from "../facts/queue.ts";
-import { launchMsOf, placeableOf, replicasOf } from "../lifecycle/replicas.ts";
-import type { Definition } from "../rows.ts";
+import { keptRoomTakers, lendersFor, makesRoom } from "../instances/loans.ts";
+import { reclaimsFor } from "../instances/stalls.ts";
+import { launchMsOf, placeableOf, type Replicas, replicasOf } from "../lifecycle/replicas.ts";
+import type { Definition, InstanceRow } from "../rows.ts";
 import { agentOf, definitionAt, ownedOf, rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { keptHomeOf, unprotectedOf } from "./kept.ts";
@@ -89,6 +92,7 @@ function pendingVolumes(state: State): readonly Pending[] {
       count: 1,
       agents: [agentId],
       author: pending.author,
+      reclaims: pending.room !== undefined,
       claimAfterMs: CLAIM_AFTER_MS,
       sinceMs,
     };
@@ -140,15 +144,10 @@ function pendingOf(
 ): Pending | undefined {
   const replicas = replicasOf(state, id, nowMs);
   // An instance with a reservation has its resources already, or the rest is kept for it.
-  const waiting = placeableOf(replicas, nowMs).filter(
+  const waiting = (isKept ? keptRoomTakers(replicas) : placeableOf(replicas, nowMs)).filter(
     (it) => !it.isUpdating && (!it.reservation || (isKept && unprotectedOf(it))),
   );
-  // A new version that fits nowhere must not keep the proven one from its claim.
-  const proven = provenOf(state, replicas);
-  // Nor must a larger one keep an old instance that has crashed from what is kept for it.
-  const old = isKept && waiting.find(({ revision }) => revision !== replicas.definition.revision);
-  const first =
-    waiting.find(({ revision }) => revision === proven?.revision) ?? (old || waiting[0]);
+  const first = claimantAmong(state, replicas, { waiting, isKept });
   if (first === undefined) return undefined;
   const definition = definitionAt(state, id, first.version);
   const { spec } = definition;
@@ -165,10 +164,13 @@ function pendingOf(
   const homeId =
     replicas.home?.agentId ?? (isKept ? keptHomeOf(state, replicas)?.agentId : undefined);
   const [one, scalars] = [oneInstanceOf(definition), unprotectedOf(first)];
+  const reclaims = !isDemand && reclaimsFor(replicas, first);
   return {
     ...one,
+    ...(!isDemand && { loans: lendersFor(state, replicas, first), reclaims }),
     ...(scalars && { needs: { ...one.needs, parts: [{ scalars }], volumes: [] } }),
-    count: agents?.length ?? alike.length,
+    count:
+      agents?.length ?? Math.min(alike.length, reclaims ? mostReclaimedFor(replicas) : Infinity),
     isKept,
     claimAfterMs: isKept ? CLAIM_KEPT_AFTER_MS : CLAIM_AFTER_MS,
     // It would decline what is kept for it while it waits for other agents' offers.
@@ -185,4 +187,27 @@ function pendingOf(
       isTied(state, spec) &&
       (homeId ? { agents: [homeId] } : { needs: projectNeeds(state, definition), count: 1 })),
   };
+}
+
+/** The waiting instance whose version the service claims for. */
+function claimantAmong(
+  state: State,
+  replicas: Replicas,
+  { waiting, isKept }: { readonly waiting: readonly InstanceRow[]; readonly isKept: boolean },
+): InstanceRow | undefined {
+  // A new version that fits nowhere must not keep the proven one from its claim.
+  const proven = provenOf(state, replicas);
+  const hasLostRoom = (it: InstanceRow): boolean =>
+    replicas.nowMs >= (it.keepsRoomMs ?? Infinity) && makesRoom(state, replicas);
+  // Nor must a larger one keep an old instance that has crashed from what is kept for it.
+  const old =
+    isKept &&
+    waiting.find((it) => it.revision !== replicas.definition.revision && !hasLostRoom(it));
+  return waiting.find(({ revision }) => revision === proven?.revision) ?? (old || waiting[0]);
+}
+
+/** An update preempts for a few instances, and then goes on in the room of the old ones. */
+function mostReclaimedFor({ target: { count, rollout }, active, isUpdating }: Replicas): number {
+  const missing = count - active.filter(({ launch }) => launch).length;
+  return isUpdating ? Math.max(rollout?.canaries ?? quarterOf(count), missing) : Infinity;
 }

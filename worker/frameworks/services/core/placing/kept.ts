@@ -20,10 +20,12 @@ import type { Site } from "../../../../sdk/placement/site.ts";
 import { parseTaskId } from "../../model/ids.ts";
 import { needsOf } from "../../model/needs.ts";
 import { isTied, possibleAgents } from "../facts/home.ts";
+import { loanOf } from "../instances/loans.ts";
 import type { Replicas } from "../lifecycle/replicas.ts";
 import { reserves } from "../rows/bounds.ts";
 import { isWaiting } from "../rows/instance-facts.ts";
-import type { InstanceRow, Kept, Reservation, TargetRow, Version } from "../rows.ts";
+import type { Kept } from "../rows/room.ts";
+import type { InstanceRow, Reservation, TargetRow, Version } from "../rows.ts";
 import { definitionAt, instancesOfService, lockOf, rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
@@ -49,8 +51,14 @@ export function noteEnd(turn: Turn, status: mesos.TaskStatus): void {
   state.session.claims.repeat();
   // Only quota is kept on a lost agent, which leaves no machine idle.
   const forMs = isLost ? KEPT_MAX_MS : KEPT_MS;
-  if (!spec.rimrock.step)
-    keepFrom(turn, serviceId, { role: spec.role, agentId: agent_id.value }, forMs);
+  const isDrained =
+    status.reason === "REASON_AGENT_DRAINING" || state.index.closuresOfAgent.has(agent_id.value);
+  const where = {
+    role: spec.role,
+    agentId: agent_id.value,
+    isLost: isLost || isDrained || target.kept?.isLost,
+  };
+  if (!spec.rimrock.step) keepFrom(turn, serviceId, where, forMs);
 }
 
 export function withUnprotected(
@@ -93,7 +101,7 @@ export function noteInvitation(
 function keepFrom(
   turn: Turn,
   id: string,
-  where: Pick<Kept, "role" | "agentId">,
+  where: Pick<Kept, "role" | "agentId" | "isLost">,
   forMs: number,
 ): void {
   const { state, nowMs, dirty } = turn;
@@ -134,7 +142,13 @@ export function keptOf(state: State, replicas: Replicas): Kept | undefined {
   // The master may yet refuse a launch, or never get it, and then has no task to keep from.
   const mayBeRefused = ({ launch }: InstanceRow): boolean =>
     launch?.tasks[0]?.state === "TASK_STAGING";
-  const running = all.filter((it) => !isProtected(it) && isOccupying(it) && !mayBeRefused(it));
+  const sharesRoom = (it: InstanceRow): boolean => {
+    const lender = loanOf(state, it)?.lender;
+    return lender !== undefined && isOccupying(lender);
+  };
+  const running = all.filter(
+    (it) => !isProtected(it) && isOccupying(it) && !mayBeRefused(it) && !sharesRoom(it),
+  );
   const waiting = pending.filter(isWaiting);
   const sumOf = (instances: readonly InstanceRow[], kind: string): number =>
     instances.reduce((sum, it) => sum + (sizeOf(it.version).get(kind) ?? 0), 0);

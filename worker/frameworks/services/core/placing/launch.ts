@@ -10,6 +10,7 @@ import type { Verdict } from "../../../../sdk/placement/reasons.ts";
 import type { Site } from "../../../../sdk/placement/site.ts";
 import { Spread } from "../../../../sdk/placement/spread.ts";
 import { defined } from "../../../../std/assert.ts";
+import { groupsOf } from "../../../../std/groups.ts";
 import { memorySize } from "../../../../std/memory-size.ts";
 import type { Author } from "../../../core/contract.ts";
 import { inTrace } from "../../../core/rights.ts";
@@ -24,6 +25,7 @@ import { restartPolicyOf } from "../facts/offline-mode.ts";
 import { agentsOf, obstacleOf, spreads, unroutedObstacle } from "../facts/reach.ts";
 import { siblingsOf } from "../facts/shared-volumes.ts";
 import { failedLaunches } from "../instances/backoff.ts";
+import { keptRoomTakers, lenderOn, lendersFor } from "../instances/loans.ts";
 import { memberSites, memberStart, replacedIp } from "../instances/sets.ts";
 import { dropUnreserved, putInstance, stagedLaunch } from "../lifecycle/instances.ts";
 import {
@@ -89,7 +91,7 @@ export function placeService(
     replicas = replicasOf(state, id, nowMs);
   }
   const verdicts: Verdict[] = [];
-  const placeable = placeableOf(replicas, nowMs).filter(({ isUpdating }) => !isUpdating);
+  const placeable = takersOf(turn, replicas).filter(({ isUpdating }) => !isUpdating);
   for (const version of new Set(placeable.map((it) => it.version))) {
     const definition = definitionAt(state, id, version);
     const instances = placeable.filter((it) => it.version === version);
@@ -104,6 +106,24 @@ export function placeService(
     notify(turn, [ownedOf(replicas.definition)], { type: "WAIT_CHANGED", id });
   }
   return verdicts.reduce((work, { misfit }) => work + (misfit ? 1 : WORK_PER_LAUNCH), 0);
+}
+
+/** Kept room and loans may have been offered for a claim that has changed since. */
+function takersOf({ state, nowMs }: Turn, replicas: Replicas): readonly InstanceRow[] {
+  const { batch } = state.session;
+  const placeable = placeableOf(replicas, nowMs);
+  if (!batch.isKept) return placeable;
+  const lenders = batch.offers.flatMap(({ rimrock_terms }) => rimrock_terms?.lender ?? []);
+  const mayBorrow = (it: InstanceRow): boolean => {
+    const listed = lendersFor(state, replicas, it)?.lenders;
+    return lenders.every((id) => listed?.includes(id));
+  };
+  const takers = groupsOf(keptRoomTakers(replicas), ({ version }) => version)
+    .filter(([first]) => lenders.length === 0 || (first && mayBorrow(first)))
+    .flat();
+  // The agent is not at fault, so the claim must not avoid it.
+  if (takers.length < placeable.length) batch.unused.clear();
+  return takers;
 }
 
 function placeInProject(turn: Turn, placing: Placing, instances: readonly InstanceRow[]): void {
@@ -400,7 +420,8 @@ function launch(
   const launched = putInstance(turn, {
     ...instance,
     incarnation,
-    launch: staged,
+    launch: { ...staged, lender: lenderOn(state, placement.site.agentId) },
+    keepsRoomMs: undefined,
     retryMs: undefined,
     deferredUntilMs: undefined,
   });

@@ -1,0 +1,146 @@
+/**
+ * Notices a rollout that neither offers nor loans give enough room. Some old instances then stop
+ * before their successors start. If none may, the rollout's claim reclaims its team's fair share.
+ */
+
+import { type PreemptionNotice, serviceOfClaim } from "../../../../protocol/claim-limits.ts";
+import { decodeUtf8 } from "../../../../protocol/wire/utf8.ts";
+import { defined } from "../../../../std/assert.ts";
+import { isSameJson } from "../../../../std/plain-json.ts";
+import {
+  fitsRoomOf,
+  mayBorrowOnce,
+  quarterOf,
+  STOP_FIRST_AFTER_MS,
+  stopFirstCount,
+  whenFullOf,
+} from "../../model/when-full.ts";
+import { retire } from "../lifecycle/instances.ts";
+import { placeableOf, type Replicas } from "../lifecycle/replicas.ts";
+import { isServing, isWaiting } from "../rows/instance-facts.ts";
+import type { RoomSearch, Stall } from "../rows/room.ts";
+import type { InstanceRow, Rollout } from "../rows.ts";
+import { definitionAt, isInformed } from "../selectors.ts";
+import { CONTACT_KEY, type State } from "../state.ts";
+import type { Turn } from "../turn.ts";
+import { borrowMsOf, isMigration, loansOf, makesRoom } from "./loans.ts";
+
+/** From the end of a notice until the launch, and between two looks at a silent master. */
+const SLACK_MS = 2_000;
+
+/** A stage of `converge`. */
+export function reviewStall(turn: Turn, replicas: Replicas): void {
+  const { state } = turn;
+  const { target } = replicas;
+  if (!target.rollout || !makesRoom(state, replicas)) return;
+  const stall = stallOf(state, replicas);
+  // While the master is silent, nothing shows that the cluster is full.
+  const heardMs = state.contact.get(CONTACT_KEY)?.heardMs ?? 0;
+  const isDue = stall?.state === "WAITING" && heardMs >= stall.sinceMs + STOP_FIRST_AFTER_MS;
+  const rollout = {
+    ...target.rollout,
+    stall,
+    ...(isDue && makeRoom(turn, replicas, target.rollout)),
+  };
+  if (isSameJson(rollout, target.rollout)) return;
+  state.targets.put({ ...target, rollout });
+  turn.dirty.add(target.id);
+}
+
+function stallOf(state: State, replicas: Replicas): Stall | undefined {
+  const { target, definition, all, nowMs } = replicas;
+  const known = target.rollout?.stall;
+  if (known?.state === "PREEMPTING" && nowMs < known.untilMs) return known;
+  const waits = placeableOf(replicas, nowMs).some((it) => it.revision === definition.revision);
+  if (!waits || !isInformed(state) || underWay(replicas) >= quarterOf(target.count))
+    return undefined;
+  const isDown = !all.some(isServing);
+  const isSame = known?.state === "WAITING" && known.isDown === isDown;
+  return isSame ? known : { state: "WAITING", sinceMs: nowMs, isDown };
+}
+
+/** How many replacements have room: their new instance is starting, or their old one stopping. */
+function underWay({ definition, pending, leaving }: Replicas): number {
+  const starting = pending.filter((it) => it.launch && it.revision === definition.revision);
+  return starting.length + leaving.length;
+}
+
+function makeRoom(turn: Turn, replicas: Replicas, { startedMs, stopsFirst }: Rollout): RoomSearch {
+  const { state } = turn;
+  const { target, definition, all, old } = replicas;
+  const { spec } = definition;
+  if (whenFullOf(spec) === "stop-first" && mayStopOld(state, replicas)) {
+    // One that has crashed during the update may be about to serve again.
+    const broken = old.find(({ launch }) => launch && launch.stagedMs < startedMs);
+    if (broken && !all.some(isServing)) {
+      retire(turn, broken);
+      return { stall: undefined };
+    }
+    const count = stopFirstCount(spec, target.count) - underWay(replicas);
+    if (count > 0 && !stopsFirst) return { stall: undefined, stopsFirst: count };
+  }
+  // Further instances are a scale-up, which waits like any new work.
+  const isReplacing = old.length > 0 || isMigration(state, definition);
+  return isReplacing && underWay(replicas) === 0 ? { reclaims: true } : {};
+}
+
+/** Whether the new version has not failed yet, and gets the room of any old instance that stops. */
+function mayStopOld(state: State, { target, definition, old, displaced }: Replicas): boolean {
+  if (target.lastFailure?.version === target.version || displaced.size > 0) return false;
+  return [...new Set(old.map(({ version }) => version))].every((version) =>
+    fitsRoomOf(definition.spec, definitionAt(state, target.id, version).spec),
+  );
+}
+
+/** By how many instances the update may fall below the service's count now. */
+export function stoppedFirst(state: State, replicas: Replicas): number {
+  const { target, definition } = replicas;
+  const count = target.rollout?.stopsFirst;
+  if (!count || !mayStopOld(state, replicas)) return 0;
+  // A pool may have shrunk since.
+  return Math.min(count, stopFirstCount(definition.spec, target.count));
+}
+
+/** Whether the claim of this waiting instance needs room that its service cannot make. */
+export function reclaimsFor(replicas: Replicas, instance: InstanceRow): boolean {
+  const { target, definition, displaced, unreachable } = replicas;
+  const { rollout, kept } = target;
+  if (definition.oneOffOf || (definition.spec.rimrock.step && !mayBorrowOnce(definition.spec)))
+    return true;
+  if (definition.spec.rimrock.everyAgent) return false;
+  if (displaced.size > 0 || unreachable > 0 || kept?.isLost) return true;
+  return (
+    instance.revision === definition.revision && Boolean(rollout?.canaries || rollout?.reclaims)
+  );
+}
+
+/** The rollout waits for the victims, unless their notice would take most of its deadline. */
+export function hearPreemption({ state, dirty, nowMs }: Turn, data: Uint8Array): void {
+  const text = defined(decodeUtf8(data), "the master sends UTF-8");
+  const { claimId, endsMs }: PreemptionNotice = JSON.parse(text);
+  const target = state.targets.get(serviceOfClaim(claimId));
+  if (!target?.rollout?.deadlineMs || endsMs > (nowMs + target.rollout.deadlineMs) / 2) return;
+  const stall = { state: "PREEMPTING", untilMs: endsMs + SLACK_MS } as const;
+  state.targets.put({ ...target, rollout: { ...target.rollout, stall } });
+  dirty.add(target.id);
+}
+
+/** When the rollout's search for room next changes. Some are past, or infinite. */
+export function roomTimesOf(state: State, replicas: Replicas): readonly number[] {
+  const { target, all, pending, nowMs } = replicas;
+  if (target.rollout === undefined) return [];
+  const waiting = pending.filter(isWaiting);
+  const times = waiting.flatMap(({ keepsRoomMs }) => keepsRoomMs ?? []);
+  if (!makesRoom(state, replicas)) return times;
+  const { stall } = target.rollout;
+  if (stall?.state === "PREEMPTING") times.push(stall.untilMs);
+  else if (stall) {
+    const dueMs = stall.sinceMs + STOP_FIRST_AFTER_MS;
+    const { heardMs = 0 } = state.contact.get(CONTACT_KEY) ?? {};
+    if (heardMs < dueMs)
+      times.push(Math.max(dueMs, nowMs + Math.max(SLACK_MS, (nowMs - dueMs) >> 2)));
+  }
+  return times
+    .concat(waiting.map((it) => borrowMsOf(replicas, it)))
+    .concat(loansOf(state, all).map(({ endsMs }) => endsMs));
+}

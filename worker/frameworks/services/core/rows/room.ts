@@ -1,0 +1,31 @@
+/** What the services framework stores about room on a full cluster. */
+
+/** A task has ended, and the master may be keeping its resources (`placing/kept.ts`). */
+export interface Kept {
+  /** Of the latest such task. */
+  readonly endedMs: number;
+  readonly agentId: string;
+  readonly role: string;
+  readonly untilMs: number;
+  /** The most that the service can use. Absent until the service was looked at again. */
+  readonly resources?: Readonly<Record<string, number>> | undefined;
+  /** The agent of one such task is lost or drained, so its successor needs new room. */
+  readonly isLost?: true | undefined;
+}
+
+/** A rollout lacks room (`instances/stalls.ts`). */
+export type Stall =
+  /** `isDown`: no instance has served since then. */
+  | { readonly state: "WAITING"; readonly sinceMs: number; readonly isDown: boolean }
+  /** The master is preempting tasks for it. */
+  | { readonly state: "PREEMPTING"; readonly untilMs: number };
+
+export interface RoomSearch {
+  readonly stall?: Stall | undefined;
+  /** From now on, so many old instances stop before their successors start. */
+  readonly stopsFirst?: number | undefined;
+  /** It could not make room by itself, so its claim reclaims. */
+  readonly reclaims?: true | undefined;
+  /** A loan has lasted too long, so it gets no more. */
+  readonly hasOverrun?: true | undefined;
+}

@@ -1,0 +1,92 @@
+/** What a definition lets an update do on a full cluster. The engine and its plans share this. */
+
+import type { RimrockOptions } from "../../../protocol/services/policies.ts";
+import { type RunSpec, schedulingOf } from "../../../protocol/services/run-spec.ts";
+import { type Needs, totalScalars } from "../../../sdk/placement/needs.ts";
+import { isSameJson, withoutUndefined } from "../../../std/plain-json.ts";
+import { changeKind } from "./difference.ts";
+import { needsOf } from "./needs.ts";
+import type { Reading } from "./tree.ts";
+
+type WhenFull = NonNullable<RimrockOptions["whenFull"]>;
+
+/** Offers and preemption come first, since a cluster with room needs no loan. */
+export const BORROW_AFTER_MS = 5_000;
+export const STOP_FIRST_AFTER_MS = 30_000;
+/** Lender and borrower both have their full CPU weight, so a loan must not last. */
+export const LOAN_MAX_MS = 3_600_000;
+
+/** An earlier release did not store who chose the strategy, so its services never stop first. */
+export function whenFullOf(spec: RunSpec): WhenFull {
+  const { deadlineSeconds, whenFull } = spec.rimrock;
+  return deadlineSeconds === 0 ? "wait" : (whenFull ?? (startsFirst(spec) ? "borrow" : "wait"));
+}
+
+/** For a step or a Compose migration. Only its deadline may end its loan, since it runs once. */
+export function mayBorrowOnce({ rimrock: { whenFull, deadlineSeconds } }: RunSpec): boolean {
+  return whenFull !== "wait" && deadlineSeconds > 0 && deadlineSeconds * 1_000 <= LOAN_MAX_MS;
+}
+
+/** How many instances borrow, or stop first, at a time. */
+export function quarterOf(count: number): number {
+  return Math.max(1, Math.floor(count / 4));
+}
+
+/** The most that stop first: never the only instance, and none that `rimrock.keep` protects. */
+export function stopFirstCount(spec: RunSpec, count: number): number {
+  const spare = count - Math.max(1, spec.rimrock.keep ?? 0);
+  return whenFullOf(spec) === "stop-first" ? Math.max(0, Math.min(quarterOf(count), spare)) : 0;
+}
+
+/** Whether an instance of `spec` can start wherever one of `old` has stopped. */
+export function fitsRoomOf(spec: RunSpec, old: RunSpec): boolean {
+  const [needs, had] = [needsOf(spec), needsOf(old)];
+  const termsOf = ({ role, acceptedRoles, constraints }: Needs) => ({
+    role,
+    acceptedRoles,
+    constraints,
+  });
+  const fixedPortsOf = ({ parts }: Needs) =>
+    parts.flatMap(({ ports = [] }) => ports).filter(Boolean);
+  const scalars = totalScalars(had);
+  return (
+    isSameJson(termsOf(needs), termsOf(had)) &&
+    [...totalScalars(needs)].every(([kind, amount]) => amount <= (scalars.get(kind) ?? 0)) &&
+    fixedPortsOf(needs).every((port) => fixedPortsOf(had).includes(port)) &&
+    (needs.abilities ?? []).every((it) => had.abilities?.includes(it))
+  );
+}
+
+interface Sent {
+  readonly whenFull: WhenFull | undefined;
+  readonly hasStrategy: boolean;
+}
+
+/** Records whether a strategy of 1 and 1 is the default or the user's choice. */
+export function withDefaultWhenFull<Spec extends RunSpec>(
+  spec: Spec,
+  { whenFull, hasStrategy }: Sent,
+  { dialect, tree }: Reading,
+): Spec {
+  const stored = tree.spec(spec.id);
+  const set = (value: WhenFull | undefined): Spec => ({
+    ...spec,
+    rimrock: withoutUndefined({ ...spec.rimrock, whenFull: value }),
+  });
+  if (whenFull !== undefined) return spec;
+  // Marathon's clients send the stored strategy back, and cannot see the option.
+  if (dialect !== "RIMROCK") {
+    const isSame = !stored || isSameJson(schedulingOf(spec).upgrade, schedulingOf(stored).upgrade);
+    return isSame ? spec : set(undefined);
+  }
+  if (!startsFirst(spec)) return set(undefined);
+  // Applying an unchanged file after an upgrade must not make a new version.
+  const isOfEarlierRelease = stored && stored.rimrock.whenFull === undefined;
+  if (isOfEarlierRelease && ["NONE", "SCALE"].includes(changeKind(stored, spec))) return spec;
+  return set(hasStrategy ? "wait" : "stop-first");
+}
+
+function startsFirst(spec: RunSpec): boolean {
+  const { minimumHealthCapacity, maximumOverCapacity } = schedulingOf(spec).upgrade;
+  return minimumHealthCapacity === 1 && maximumOverCapacity === 1;
+}
