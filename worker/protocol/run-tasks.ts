@@ -24,5 +24,5 @@ export function batchWorkOf(
   task: Pick<TaskRecord, "id" | "name" | "framework">,
 ): string | undefined {
   const [run, job] = [runOf(task), jobOf(task)];
-  return run ? `run ${run}` : job && `job ${job}`;
+  return run ? `run ${run}` : job && `job ${job.name}`;
 }

@@ -126,6 +126,14 @@ export const journeys: Journeys = {
     await dialog.getByText(/Move the volume .* to heir-1. This pauses \/invoices/).waitFor();
     await dialog.getByText("Choosing Retire again is safe").waitFor();
     await dialog.getByLabel("to confirm").fill("old-1");
+    await dialog.getByText("Wait up to 10 min").waitFor();
+    for (const text of ["soon", "8d"]) {
+      await dialog.getByLabel("Deadline").fill(text);
+      await dialog.getByText("up to 7 days").waitFor();
+      expect(await button(page, "Retire").isDisabled()).toBe(true);
+    }
+    await dialog.getByLabel("Deadline").fill("3h");
+    await dialog.getByText("Wait up to 3 h").waitFor();
     await inspect("agent-retire");
     await page.route("**/volumes/archive?*upload=*", () => {});
     await button(page, "Retire").click();

@@ -46,10 +46,16 @@ export function isAttached({ state }: Volume): boolean {
   return state === "in-use" || state === "idle";
 }
 
+interface StepOptions {
+  readonly ingress: HandOver | undefined;
+  readonly target: string | undefined;
+  readonly taskSteps: readonly string[];
+}
+
 export async function stepsOf(
   operator: Operator,
   { movable, unmovable, services }: Remains,
-  { ingress, target }: { ingress: HandOver | undefined; target: string | undefined },
+  { ingress, target, taskSteps }: StepOptions,
 ): Promise<readonly string[]> {
   const search = { state: ["live", "away"], fields: ["hostname", "ip"] } as const;
   const known = ingress
@@ -77,7 +83,7 @@ export async function stepsOf(
         ]
       : []),
     ...drained.map(({ id, message }) => `Drain ${id}. ${message}`),
-    "Let jobs and runs finish, and stop the other tasks.",
+    ...taskSteps,
     ...lossesOf(unmovable).map((loss) => `Give up ${loss}`),
     "Remove the agent permanently.",
   ].map((it) => printable(it));

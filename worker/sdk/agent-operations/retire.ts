@@ -5,6 +5,7 @@
  */
 
 import { agentLabel, shortId } from "../../protocol/ids.ts";
+import { DRAIN_SECONDS_MAX } from "../../protocol/limits.ts";
 import { formatSpan } from "../../std/readable.ts";
 import { type HandOver, planHandOver, runCaddyOn, startSuccessor } from "../ingress/hand-over.ts";
 import { fail, failIfAborted, failOption, type OperationCallbacks } from "../operation.ts";
@@ -23,6 +24,7 @@ import {
   remainsOn,
   stepsOf,
 } from "./remains.ts";
+import { taskStepsOf } from "./task-steps.ts";
 
 /** The options of `planRetirement`. */
 export interface RetirementOptions {
@@ -32,6 +34,8 @@ export interface RetirementOptions {
   readonly to?: string | undefined;
   /** Gives up the data that cannot be moved. No response of `confirm` does that. */
   readonly discardData?: boolean | undefined;
+  /** How long tasks may take to finish or move. Default: 10 minutes, or the current drain's. */
+  readonly deadlineMs?: number | undefined;
 }
 
 /** The steps of a retirement that report their end. */
@@ -64,6 +68,7 @@ interface Retirement extends RetirementCallbacks {
   readonly agent: FoundAgent;
   readonly target: FoundAgent | undefined;
   readonly discardData: boolean;
+  readonly deadlineMs: number | undefined;
 }
 
 /**
@@ -75,6 +80,9 @@ export async function planRetirement(
   options: RetirementOptions,
   callbacks: RetirementCallbacks = {},
 ): Promise<RetirementPlan> {
+  const { deadlineMs = 0 } = options;
+  if (!Number.isFinite(deadlineMs) || deadlineMs < 0 || deadlineMs > DRAIN_SECONDS_MAX * 1_000)
+    failOption(`'deadlineMs' must be a number from 0 to ${DRAIN_SECONDS_MAX * 1_000}`);
   const { context, ingress: _, ...plan } = await survey(operator, options, callbacks);
   if (context === undefined) return { ...plan, run: async () => {} };
   return {
@@ -99,7 +107,7 @@ interface Survey extends Omit<RetirementPlan, "run"> {
 
 async function survey(
   operator: Operator,
-  { agent: name, to, discardData }: RetirementOptions,
+  { agent: name, to, discardData, deadlineMs }: RetirementOptions,
   callbacks: RetirementCallbacks,
 ): Promise<Survey> {
   const agent = await findAgent(operator, name);
@@ -110,7 +118,14 @@ async function survey(
   const target = to === undefined ? undefined : await findAgent(operator, to);
   if (target?.id === agent.id) failOption("'to' must name another agent");
   if (target && target.state !== "ACTIVE") fail(`agent ${agentLabel(target)} is not active`);
-  const context = { ...callbacks, operator, agent, target, discardData: discardData === true };
+  const context = {
+    ...callbacks,
+    operator,
+    agent,
+    target,
+    deadlineMs,
+    discardData: discardData === true,
+  };
   const remains = await remainsOn(operator, agent.id);
   const ingress = await planHandOver(operator, agent.hostname, target?.hostname);
   const ends = remains.movable.length > 0 ? [agent.id, target?.id ?? agent.id] : [];
@@ -118,11 +133,12 @@ async function survey(
   const { unmovable, paths, movable } = remains;
   const { volumes, detached, foreign, repositories } = unmovable;
   const ids = [movable, volumes, detached].map((all) => all.map(({ id }) => id));
+  const taskSteps = await taskStepsOf(operator, agent, deadlineMs);
   return {
     context,
     ingress,
     agent: named,
-    steps: await stepsOf(operator, remains, { ingress, target: target?.hostname }),
+    steps: await stepsOf(operator, remains, { ingress, target: target?.hostname, taskSteps }),
     warnings: [
       ...(paths.length > 0 ? [`this gives up the host paths ${paths.join(", ")}`] : []),
       ...(risk ? [`warning: ${risk}`] : []),
@@ -156,13 +172,16 @@ async function retire(context: Retirement, ingress: HandOver | undefined): Promi
   const { id } = context.agent;
   const label = `agent ${agentLabel(context.agent)}`;
   failIfAborted(signal);
+  // The old deadline could pass while the volumes move.
+  if (context.agent.drain?.moving_until && context.deadlineMs !== undefined)
+    await startDrain(context, context.agent.drain);
   if (ingress) await startSuccessor(context, ingress);
   await moveVolumes(context);
   if (ingress) await stopCaddy(context, ingress);
   checkCapacity(await checkedRemains(context), context.agent);
   const { service, drain } = await findAgent(operator, id);
   failIfAborted(signal);
-  if (service !== "DRAINING" && service !== "DRAINED") await operator.drainAgent({ agent_id: id });
+  if (service !== "DRAINING" && service !== "DRAINED") await startDrain(context);
   const marksGone = drain?.mark_gone ?? false;
   const isDrained = await awaitDrained(context, { id, label, marksGone, untilMs: Infinity });
   if (!isDrained) failIfAborted(signal);
@@ -179,6 +198,20 @@ async function retire(context: Retirement, ingress: HandOver | undefined): Promi
     context.onWarning?.(`this gives up ${loss}`);
   failIfAborted(signal);
   await operator.change({ type: "MARK_AGENT_GONE", mark_agent_gone: { agent_id: { value: id } } });
+}
+
+/** A second drain replaces all terms of the `current` one, so those are repeated. */
+async function startDrain(
+  { operator, agent, deadlineMs }: Retirement,
+  current?: FoundAgent["drain"],
+): Promise<void> {
+  const { moving_until: kill, deadline: end, mark_gone } = current ?? {};
+  await operator.drainAgent({
+    agent_id: agent.id,
+    deadline_seconds: deadlineMs === undefined ? undefined : deadlineMs / 1_000,
+    max_grace_seconds: kill && end ? (Date.parse(end) - Date.parse(kill)) / 1_000 : undefined,
+    mark_gone,
+  });
 }
 
 function checkConnected(agent: FoundAgent): void {

@@ -31,6 +31,16 @@ import { errorText } from "../../toolkit/terminal/error-line.ts";
 import { counted, printable, printJson, tableLines, warn } from "../../toolkit/terminal/print.ts";
 import { warnOfData } from "./data.ts";
 
+export const deadlineFlag = {
+  deadline: {
+    kind: "duration",
+    placeholder: "TIME",
+    help: `stop what has not moved or finished after this time (default: ${formatSpan(DRAIN_DEADLINE_SECONDS * 1_000)})`,
+    minimum: 0,
+    maximum: DRAIN_SECONDS_MAX * 1_000,
+  },
+} as const satisfies Flags;
+
 const flags = {
   plan: {
     kind: "switch",
@@ -43,13 +53,7 @@ const flags = {
     help: "like --wait, but stop waiting after this time; the drain continues",
     minimum: 1,
   },
-  deadline: {
-    kind: "duration",
-    placeholder: "TIME",
-    help: `stop what has not moved or finished after this time (default: ${formatSpan(DRAIN_DEADLINE_SECONDS * 1_000)})`,
-    minimum: 0,
-    maximum: DRAIN_SECONDS_MAX * 1_000,
-  },
+  ...deadlineFlag,
   now: {
     kind: "switch",
     help: "kill all tasks at once, without waiting for services, jobs or runs",

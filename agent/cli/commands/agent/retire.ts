@@ -26,9 +26,11 @@ import {
 } from "../../toolkit/lookup/known-agents.ts";
 import { printing } from "../../toolkit/operation-callbacks.ts";
 import { printable, warn } from "../../toolkit/terminal/print.ts";
+import { deadlineFlag } from "./drain.ts";
 
 interface Options {
   readonly to: string | undefined;
+  readonly deadline: number | undefined;
   readonly plan: boolean;
   readonly "discard-data": boolean;
   readonly yes: boolean;
@@ -52,12 +54,16 @@ ${AGENT_HELP}`,
       placeholder: "AGENT",
       help: "agent that gets the volumes and Caddy (default: one with room)",
     },
+    ...deadlineFlag,
     plan: { kind: "switch", help: "only show the plan; exit with 1 if it would be rejected" },
     "discard-data": { kind: "switch", help: "give up the data that cannot be moved" },
     ...yesFlag,
   },
   operands: { kind: "words", placeholder: "AGENT" },
-  examples: ["rimrock agent retire node1 --plan", "rimrock agent retire node1 --to node4"],
+  examples: [
+    "rimrock agent retire node1 --plan",
+    "rimrock agent retire node1 --to node4 --deadline 3h",
+  ],
   run: (values, context) =>
     retire(context, values).catch((error: unknown) => {
       if (error instanceof DataLossError) fail(error.explain("add --discard-data"));
@@ -77,7 +83,12 @@ async function retire(context: CommandContext, options: Options): Promise<number
   const { callbacks, untilInterrupted } = connect(context, options);
   const plan = await planRetirement(
     operator,
-    { agent: agent.id, to: target?.id, discardData: options["discard-data"] },
+    {
+      agent: agent.id,
+      to: target?.id,
+      discardData: options["discard-data"],
+      deadlineMs: options.deadline,
+    },
     callbacks,
   );
   const { steps } = plan;

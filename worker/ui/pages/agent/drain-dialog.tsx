@@ -3,13 +3,14 @@ import { useState } from "hono/jsx/dom";
 import { DRAIN_DEADLINE_SECONDS } from "../../../protocol/limits.ts";
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
 import type { DrainPlan } from "../../../protocol/services/answers.ts";
-import { DURATION_FORM, formatDuration, parseDurationMs } from "../../../std/duration.ts";
+import { formatDuration } from "../../../std/duration.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { call, send } from "../../client/api.ts";
 import { serviceLink } from "../../client/links.ts";
 import { useRead } from "../../client/read.ts";
-import { Confirm, fieldValue } from "../../parts/dialog.tsx";
+import { Confirm } from "../../parts/dialog.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
+import { DurationField, msOf } from "./duration-field.tsx";
 import { EvictionPreview, readEviction, UNTYPED_TASKS_MAX } from "./eviction.tsx";
 import { LossList, useLosses } from "./losses.tsx";
 import { type NamedAgent, operandOf } from "./operand.ts";
@@ -89,11 +90,6 @@ export function DrainDialog(agent: NamedAgent & Pick<ListedAgent, "drain">) {
   );
 }
 
-function msOf(text: string): number | undefined {
-  const parsed = parseDurationMs(text, { bareUnit: "secs" });
-  return parsed.ok && parsed.value >= 0 ? Math.round(parsed.value) : undefined;
-}
-
 interface DrainTerms {
   /** Undefined: nothing moves first. */
   readonly deadlineMs: number | undefined;
@@ -131,25 +127,5 @@ function servicesText({ services }: DrainPlan) {
         </p>
       ))}
     </div>
-  );
-}
-
-function DurationField(field: {
-  readonly label: string;
-  readonly value: string;
-  readonly onInput: (value: string) => void;
-  readonly isValid: boolean;
-  readonly help: string;
-}) {
-  return (
-    <label>
-      {field.label}
-      <input
-        value={field.value}
-        aria-invalid={field.isValid ? "false" : "true"}
-        onInput={(event) => field.onInput(fieldValue(event))}
-      />
-      <small>{field.isValid ? field.help : `Enter ${DURATION_FORM}.`}</small>
-    </label>
   );
 }

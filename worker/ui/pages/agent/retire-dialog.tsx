@@ -3,14 +3,20 @@
 import { useState } from "hono/jsx/dom";
 import { shortId } from "../../../protocol/ids.ts";
 import { DataLossError } from "../../../sdk/agent-operations/remains.ts";
-import { planRetirement, type RetirementPlan } from "../../../sdk/agent-operations/retire.ts";
+import {
+  planRetirement,
+  type RetirementOptions,
+  type RetirementPlan,
+} from "../../../sdk/agent-operations/retire.ts";
 import { isRefusal, type OperationCallbacks } from "../../../sdk/operation.ts";
+import { formatDuration } from "../../../std/duration.ts";
 import { operator } from "../../client/operator.ts";
 import { useRead } from "../../client/read.ts";
 import { Confirm, openDialog } from "../../parts/dialog.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
 import { AgentChoice, useOperation } from "../../parts/operation.tsx";
 import { Warnings } from "../../parts/warnings.tsx";
+import { DurationField, msOf } from "./duration-field.tsx";
 import { type NamedAgent, operandOf } from "./operand.ts";
 
 const CONSENT = "Give up the data that cannot be moved";
@@ -25,8 +31,11 @@ function RetireDialog(agent: NamedAgent) {
   const [discardData, setDiscardData] = useState(false);
   const [isRunning, setIsRunning] = useState(false);
   const [done, setDone] = useState<readonly string[]>([]);
-  const options = { agent: agent.id, to: to || undefined, discardData };
-  const read = useRead(() => planRetirement(operator, options), { keys: [to, discardData] });
+  const [deadline, setDeadline] = useState("");
+  const deadlineMs = msOf(deadline);
+  const isValid = deadlineMs !== undefined || deadline.trim() === "";
+  const options = { agent: agent.id, to: to || undefined, discardData, deadlineMs };
+  const read = useRead(() => planRetirement(operator, options), { keys: [options] });
   const shown = read.isCurrent && !read.error ? read.data : undefined;
   const refusal = shown && refusalOf(shown);
   const retire = async (callbacks: OperationCallbacks): Promise<string> => {
@@ -49,14 +58,13 @@ function RetireDialog(agent: NamedAgent) {
       throw error instanceof DataLossError ? new Error(explained(error)) : error;
     });
   };
-  const flags = [...(to ? ["--to", shortId(to)] : []), ...(discardData ? ["--discard-data"] : [])];
   return (
     <Confirm
       label="Retire"
       isDestructive
-      isReady={shown !== undefined && shown.steps.length > 0 && refusal === undefined}
+      isReady={isValid && shown !== undefined && shown.steps.length > 0 && refusal === undefined}
       typed={agent.hostname}
-      command={["agent", "retire", operandOf(agent), ...flags]}
+      command={isValid ? ["agent", "retire", operandOf(agent), ...flagsOf(options)] : undefined}
       act={act}
     >
       <Loaded read={read} what="the plan" show={(plan) => <Steps {...plan} />} />
@@ -81,10 +89,27 @@ function RetireDialog(agent: NamedAgent) {
           onAgent={setTo}
         />
       </div>
+      <div hidden={isRunning}>
+        <DurationField
+          label="Deadline"
+          value={deadline}
+          onInput={setDeadline}
+          isValid={isValid}
+          help="How long jobs and runs may take to finish, such as 3h. Leave it empty for the default."
+        />
+      </div>
       <Progress done={done} />
       {log}
     </Confirm>
   );
+}
+
+function flagsOf({ to, deadlineMs, discardData }: RetirementOptions): readonly string[] {
+  return [
+    ...(to ? ["--to", shortId(to)] : []),
+    ...(deadlineMs === undefined ? [] : ["--deadline", formatDuration(deadlineMs)]),
+    ...(discardData ? ["--discard-data"] : []),
+  ];
 }
 
 function Steps({ steps, warnings }: RetirementPlan) {
