@@ -198,15 +198,20 @@ test.for(["--exclusive", "--mem=0"])("%s fits a machine with a little less memor
   expect(cluster.tasks()).toHaveLength(1);
 });
 
-test("no machine is bought for --exclusive if a service on every agent would be in the way", async () => {
-  const { deploy, on, pass, slurm } = await begin(CLOUD);
-  await deploy(app("/logs", { cpus: 0.1, mem: 32, rimrock: { everyAgent: true } }));
-  await slurm("sbatch --exclusive --wrap x");
+test.for([
+  ["--exclusive -N 2", CLOUD],
+  ["--mem=0", CLOUD],
+  ["--exclusive", RACK],
+] as const)("%s leaves room for a service on a machine that is off", async ([options, fleet]) => {
+  const { deploy, boot, on, pass, slurm } = await begin(fleet);
+  await deploy(app("/logs", { cpus: 0.1, mem: 2_000, rimrock: { everyAgent: true } }));
+  await pass(1_000);
+  expect(on.get(fleet.name).size).toBe(0);
+  await slurm(`sbatch ${options} --wrap x`);
   await pass(40);
-  expect(on.get("cloud").size).toBe(0);
-  await slurm("sbatch --mem=0 --wrap x");
-  await pass(40);
-  expect(on.get("cloud").size).toBe(1);
+  await boot();
+  await pass(20);
+  expect(await slurm("squeue -h -o %T")).toBe("RUNNING");
 });
 
 test("srun and salloc start a machine", async () => {

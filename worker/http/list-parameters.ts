@@ -111,6 +111,7 @@ const forms: { readonly [K in ListKind]: ListForm<K> } = {
       "features",
       "holds",
       "yielding",
+      "every_agent",
       "lacks",
       "networks",
       "allowed_capabilities",

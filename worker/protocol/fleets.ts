@@ -91,6 +91,8 @@ export interface ListedFleet {
   readonly size: Amounts;
   /** Of each machine, likewise. */
   readonly attributes: Readonly<Record<string, string>>;
+  /** What operators' `everyAgent` services need of each machine. */
+  readonly every_agent?: Amounts | undefined;
   /** When its runner last called, to within a minute. */
   readonly last_sync: Time;
   /** Of all its machines, including those that have been deleted. */

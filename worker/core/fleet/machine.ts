@@ -102,7 +102,7 @@ export function loadOf(state: MasterState, { id, total }: AgentRow): Load {
 }
 
 /** The tasks that release 0.2.0 launched lack the term. */
-function runsOnEveryAgent({ tables }: MasterState, task: TaskRow): boolean {
+export function runsOnEveryAgent({ tables }: MasterState, task: TaskRow): boolean {
   const { terms, frameworkId } = task;
   if (terms === undefined || terms.everyAgent) return terms !== undefined;
   const claimId = terms.keepFor ?? (terms.budget && serviceClaimId(terms.budget));

@@ -19,6 +19,7 @@ import type { FleetMachineRow, FleetRow, StopCause } from "../state/fleet-rows.t
 import { movingUntilMs } from "../state/index.ts";
 import type { MasterState } from "../state/state.ts";
 import { attributePairs } from "./agent.ts";
+import { everyAgentNeeds } from "./every-agent.ts";
 import type { TableChange } from "./turn-view.ts";
 import { amountsIn } from "./values.ts";
 
@@ -79,6 +80,7 @@ export function listedFleet(scene: Scene, fleet: FleetRow): ListedFleet {
     state: halt(fleet, nowMs) === "BACKING_OFF" ? "BACKING_OFF" : fleet.mode,
     size: amountsIn(fleet.learned?.total ?? declaredResources(fleet.spec)),
     attributes: attributePairs(templateOf(fleet)),
+    every_agent: everyAgentNeeds(state)(templateOf(fleet)),
     last_sync: timeOf(fleet.syncedMs),
     hours: hoursOf(rows.reduce((sum, row) => sum + usedMsOf(row, nowMs), fleet.usedMs)),
     problems: problemsOf(state, fleet, nowMs)

@@ -72,7 +72,7 @@ export function definitionOf(submission: Submission, around: Surroundings): RunD
     files: filesOf(submission, around, { labels, requeue, indexes: array?.indexes }),
     env: agentRequests(),
     labels: storedLabels(labels),
-    cpus,
+    cpus: around.shape.allocatedCpus,
     mem,
     ...(tmp !== undefined && { disk: parseMegabytes("tmp", tmp) }),
     ...(gpus > 0 && { gpus, gpuModel }),

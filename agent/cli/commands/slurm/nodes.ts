@@ -4,9 +4,9 @@ import { readFileSync } from "node:fs";
 import type { RunSettings } from "../../../../worker/protocol/runs.ts";
 import { errnoOf } from "../../../containerizer/host/files.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
-import { scalarIn } from "../../toolkit/terminal/print.ts";
 import type { Line } from "./arguments.ts";
 import { ALL_PARTITION, HAS_FEATURE } from "./labels.ts";
+import { largestOf, machineOf, withServiceNeeds } from "./node-size.ts";
 import { type Demand, isOpenTo, isPaused, knownNodes, type Node, takesJobs } from "./power.ts";
 import {
   asksForGpus,
@@ -21,8 +21,6 @@ import { expandHosts, invalid } from "./values.ts";
 export const UNAVAILABLE = "Requested node configuration is not available.";
 /** The control plane compiles no larger expression. */
 const PATTERN_LENGTH_MAX = 1_500;
-/** Of a fleet's memory: what a machine that has no agent yet is counted on to have. */
-const SURE_MEMORY = 0.95;
 
 /** One way to run a job. */
 export interface Choice {
@@ -49,7 +47,8 @@ export async function choicesOf(context: CommandContext, line: Line): Promise<re
   const { least, most } = nodeRange(line) ?? {};
   const hasList = [partitions, required, ...features].some((it) => it.length > 1);
   const needsAgents = hasList || excluded.length > 0 || least !== most || needsMachine(line);
-  const agents = needsAgents ? await matchingAgents(context, line, wish) : undefined;
+  const matching = needsAgents ? await matchingAgents(context, line, wish) : undefined;
+  const agents = matching && (await withServiceNeeds(context.operator, matching));
   const role = await roleOf(context, line, agents);
   const choices = variantsOf(wish, agents).flatMap((it) => choicesAmong(line, role, ...it));
   return choices.length > 0 ? choices : fail(`${UNAVAILABLE} No active agent matches; see sinfo`);
@@ -206,44 +205,39 @@ function readHosts(option: string, path: string): string {
  */
 function shapesOf(line: Line, hosts: readonly string[], agents?: readonly Node[]): Shape[] {
   const { given } = line;
-  const [largest] = (agents ?? [])
-    .map((node) => machineOf(node, node.lacksAgent ? marginOf(node) : {}))
-    .filter(({ gpus }) => gpus > 0 || !asksForGpus(line))
-    .sort((a, b) => b.cpus - a.cpus || a.mem - b.mem || a.gpus - b.gpus);
+  const largest = largestOf(
+    (agents ?? []).filter((it) => machineOf(it).gpus > 0 || !asksForGpus(line)),
+  );
   if (largest === undefined && needsMachine(line)) return [];
   const range = nodeRange(line);
-  const fewest = shapeOf(line, largest);
+  let fewest = shapeOf(line, largest?.(1));
+  // More nodes may each have less room, so that the tasks need yet more nodes.
+  for (let count = 1; count < fewest.nodes; ) {
+    count = fewest.nodes;
+    fewest = shapeOf(line, largest?.(count));
+  }
   if (hosts.length > 0) {
     const count = hosts.length;
     if (fewest.nodes > count || (range?.most ?? Number(given.get("ntasks"))) < count)
       fail(
         `--nodelist must name all nodes of the job and no others, but --nodes and --ntasks need another number than ${count}`,
       );
-    return [shapeOf(line, largest, count)];
+    return [shapeOf(line, largest?.(count), count)];
   }
   if (range === undefined || agents === undefined) return [fewest];
   const shapes = [fewest];
   // Arrays and terminals support only one node.
   const most = given.has("array") || given.has("pty") ? 1 : Math.min(range.most, agents.length);
   for (let nodes = fewest.nodes + 1; nodes <= most; nodes++)
-    shapes.push(shapeOf(line, largest, nodes));
+    shapes.push(shapeOf(line, largest?.(nodes), nodes));
   const fitting = (machines: readonly Machine[]) => (shape: Shape) =>
-    machines.filter((it) => it.cpus >= shape.cpus && it.mem >= shape.mem && it.gpus >= shape.gpus)
-      .length >= shape.nodes;
-  const possible = shapes.find(fitting(agents.map((it) => machineOf(it, {})))) ?? fewest;
+    machines.filter(
+      (it) => it.cpus >= shape.allocatedCpus && it.mem >= shape.mem && it.gpus >= shape.gpus,
+    ).length >= shape.nodes;
+  const possible = shapes.find(fitting(agents.map((it) => machineOf(it, it.everyAgent)))) ?? fewest;
   const on = agents.filter(({ power }) => !power);
   const free = shapes.findLast(fitting(on.map((it) => machineOf(it, it.allocated))));
   return free && free !== possible && !given.has("use-min-nodes") ? [free, possible] : [possible];
-}
-
-/** Machines of one type differ by a few megabytes, and a job cannot shrink once it waits. */
-function marginOf({ resources }: Node): Node["allocated"] {
-  return { mem: scalarIn(resources, "mem") * (1 - SURE_MEMORY) };
-}
-
-function machineOf({ resources }: Node, used: Node["allocated"]): Machine {
-  const left = (name: string) => Math.floor(scalarIn(resources, name) - scalarIn(used, name));
-  return { cpus: left("cpus"), mem: left("mem"), gpus: left("gpus") };
 }
 
 /** Single values are attributes, which the control planes of earlier releases know too. */

@@ -20,6 +20,8 @@ export interface Node extends KnownAgent {
   readonly isUnnamed?: true;
   /** Its size is then that of its fleet. */
   readonly lacksAgent?: true;
+  /** What `everyAgent` services need of it. Only `withServiceNeeds` sets it. */
+  readonly everyAgent?: ListedFleet["every_agent"];
 }
 
 export interface Demand {

@@ -20,9 +20,15 @@ export interface Shape {
   readonly mem: number;
   readonly gpus: number;
   readonly gpuModel: string | undefined;
+  /** Less than `cpus`, a whole number, if `everyAgent` services share an exclusive node. */
+  readonly allocatedCpus: number;
 }
 
-export type Machine = Pick<Shape, "cpus" | "mem" | "gpus">;
+/** What a job can get of a node. `cpus` may have a fraction. */
+export interface Machine extends Pick<Shape, "cpus" | "mem" | "gpus"> {
+  /** Includes the CPUs of `everyAgent` services. */
+  readonly totalCpus?: number;
+}
 
 /** Whether the shape depends on the size of the machines. */
 export function needsMachine({ given }: Line): boolean {
@@ -74,7 +80,9 @@ export function shapeOf(
   const count = (name: string) => countOf(line, name);
   const asked = gpusAsked(given);
   const perNode = tasksPerNode(line);
-  const fitting = perNode ?? Math.max(1, Math.floor(largest.cpus / (count("cpus-per-task") ?? 1)));
+  const isExclusive = given.has("exclusive");
+  const nodeCpus = isExclusive ? Math.ceil(largest.cpus) : largest.cpus;
+  const fitting = perNode ?? Math.max(1, Math.floor(nodeCpus / (count("cpus-per-task") ?? 1)));
   const ntasks = count("ntasks");
   const nodes = nodeCount ?? Math.ceil((ntasks ?? 1) / fitting);
   const nodeGpus = asked.perNode ?? (asked.total && Math.ceil(asked.total / nodes));
@@ -88,11 +96,11 @@ export function shapeOf(
   const gpuCpus = Math.ceil(((count("cpus-per-gpu") ?? 0) * gpus) / nodeTasks);
   const taskCpus = count("cpus-per-task") ?? Math.max(1, gpuCpus);
   const needed = Math.max(nodeTasks * taskCpus, count("mincpus") ?? 0);
-  const cpus = given.has("exclusive") ? Math.max(needed, largest.cpus) : needed;
+  const cpus = isExclusive ? Math.max(needed, nodeCpus) : needed;
   // The last one wins, so that the command line overrides another form in the script.
   const option = [...given.keys()].findLast((name) => MEMORY_OPTIONS.includes(name));
   const size = given.get(option ?? "") ?? "";
-  const isAll = option ? option === "mem" && ALL_MEMORY.test(size) : given.has("exclusive");
+  const isAll = option ? option === "mem" && ALL_MEMORY.test(size) : isExclusive;
   const each = option && !isAll ? parseMegabytes(option, size) : DEFAULT_MEM_PER_CPU;
   if (option === "mem-per-gpu" && gpus === 0) fail("--mem-per-gpu needs GPUs; request them too");
   const units = option === "mem" ? 1 : option === "mem-per-gpu" ? gpus : needed;
@@ -106,8 +114,9 @@ export function shapeOf(
     taskGpus: asked.perTask,
     cpus,
     mem,
-    gpus: given.has("exclusive") ? Math.max(gpus, largest.gpus) : gpus,
+    gpus: isExclusive ? Math.max(gpus, largest.gpus) : gpus,
     gpuModel: asked.model,
+    allocatedCpus: isExclusive && cpus <= (largest.totalCpus ?? nodeCpus) ? largest.cpus : cpus,
   };
 }
 

@@ -9,6 +9,7 @@ import { lacksIn } from "../../../core/facts/isolation.ts";
 import { holdingSeen } from "../../../core/facts/seen.ts";
 import { agentRecord, agentStanding, attributePairs } from "../../../core/records/agent.ts";
 import { ClaimView } from "../../../core/records/claim.ts";
+import { everyAgentNeeds } from "../../../core/records/every-agent.ts";
 import type { AgentRow, GoneAgentRow, TaskRow } from "../../../core/state/rows.ts";
 import { isSpareWork } from "../../../core/state/spare-rows.ts";
 import type { MasterState } from "../../../core/state/state.ts";
@@ -60,6 +61,7 @@ export function* searchAgents(
   const measuredOf = ({ row, held }: AgentEntry) =>
     row && held.tasks.length > 0 ? followers.samples.measuredOn(row, nowMs) : undefined;
   const claims = new ClaimView(state, sees);
+  const needsOn = query.fields?.includes("every_agent") ? everyAgentNeeds(state) : undefined;
   let off = 0;
   const list: AgentList = {
     onCounted: (entry) => {
@@ -84,6 +86,7 @@ export function* searchAgents(
           free: freeOf(entry, sees),
           holds: claims.holdsOn(entry.id),
           yielding: state.index.spareKeys.size > 0 ? yieldingOf(entry, sees) : undefined,
+          every_agent: entry.row && needsOn?.(entry.row),
           lacks: entry.row && lacksIn(state.tables, entry.row),
           rimrock_version: entry.row && (entry.row.rimrockVersion ?? "0.1.0"),
           features: entry.row?.features,
