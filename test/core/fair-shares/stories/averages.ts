@@ -29,8 +29,12 @@ export function judgePeople(story: Story, attempts: readonly Attempt[], outcome:
         outcome.failures.push(`rule 1: ${queue.user} exceeds the limit for each person`);
     }
     outcome.facts.push(`people of ${role} ${ratioText(used)}`);
+    // A person catches up only from two tasks behind a colleague.
+    const smallest = Math.min(...team.map(({ cpus }) => cpus));
+    const isClose = (at: number) =>
+      !limit && used[at] > Math.max(part - smallest, Math.max(...used) - 2 * smallest);
     for (const [at, { user, cpus }] of team.entries())
-      if (used[at] < leastOf(part, cpus) || used[at] === 0)
+      if ((used[at] < leastOf(part, cpus) && !isClose(at)) || used[at] === 0)
         outcome.failures.push(
           `rule 1: ${user} has ${used[at].toFixed(1)} of ${part.toFixed(1)} CPUs`,
         );
