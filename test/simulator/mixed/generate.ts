@@ -22,6 +22,8 @@ const CROWD_AT = 40;
 /** On every machine, these leave enough for all the work without `mem` that has CPUs. */
 const LARGE_MEMS = [3_500, 7_000];
 
+const INTERRUPTING = ["fleets", "volumes", "limits", "refusals", "reboots", "cuts", "removals"];
+
 /** They apply in this order. Those without code change what the others add. */
 const FEATURES = {
   subroles() {},
@@ -219,6 +221,30 @@ const FEATURES = {
   },
   rollbacks: (it) =>
     it.add({ type: "brokenUpdate", name: it.target().name, lasts: it.pick(20, 90) }),
+  deploys(it) {
+    // A migration that a fault interrupts is not repeated, so its update would be rolled back.
+    const migrates = !INTERRUPTING.some(it.has) && it.oneIn(2);
+    const { name } = it.service({
+      ...{ cpus: 1, instances: it.pick(1, 1, 2, 4), mem: it.pick(undefined, undefined, 3_500) },
+      ...{ warmUp: it.pick(10, 30), ...(migrates && { migrates, role: "b" }) },
+    });
+    const at = it.between(120, 360);
+    it.add(
+      migrates || !it.oneIn(3)
+        ? { at, type: "update", name }
+        : { at, type: "brokenUpdate", name, lasts: 120 },
+    );
+    if (it.oneIn(2))
+      it.add({ at: at + it.between(4, 25), type: "masterRestart", lasts: it.pick(0, 0, 20) });
+    if (!migrates && it.oneIn(2)) it.add({ at: at + it.between(1, 50), type: "crash", name });
+    if (it.has("reboots"))
+      it.add({
+        at: at + it.between(5, 30),
+        type: it.pick("reboot", "cut"),
+        name,
+        lasts: it.pick(20, 180),
+      });
+  },
 } satisfies Record<string, (draft: Draft) => unknown>;
 
 export type Feature = keyof typeof FEATURES;
@@ -240,6 +266,7 @@ export const THEMES: Readonly<Record<string, readonly Feature[]>> = {
   ],
   room: ["full", "services", "volumes", "pools", "updates", "crashes", "refusals", "reboots"],
   memory: ["full", "memory", "schedules", "budgets", "rollbacks", "crashes"],
+  deploying: ["full", "deploys", "memory", "updates"],
   machines: ["fleets", "daemons", "cuts", "masterRestarts"],
   shares: ["people", "rivals", "subroles", "weights", "reclaiming", "masterRestarts"],
 };
@@ -255,12 +282,19 @@ const CENTRAL = [
   "volumes",
   "jobs",
   "refusals",
+  "deploys",
 ];
 /** These take the most CPU time, and keep making room, which hides stalls. */
 const COSTLY = ["fleets", "people", "rivals"];
 
 /** Smaller seeds lack these, so that those of `found-seeds.ts` keep their scenarios. */
-const LATER = { fromSeed: 110_000, features: ["memory", "schedules", "budgets", "rollbacks"] };
+const FROM_SEED = {
+  memory: 110_000,
+  schedules: 110_000,
+  budgets: 110_000,
+  rollbacks: 110_000,
+  deploys: 150_000,
+};
 
 export function featuresOf(seed: number): Feature[] {
   const random = prng(seed).fork("features");
@@ -270,7 +304,7 @@ export function featuresOf(seed: number): Feature[] {
     COSTLY.includes(name) ? 0.1 : chance + (CENTRAL.includes(name) ? 0.15 : 0);
   return FEATURE_NAMES.filter((name) =>
     name === "full" ? isFullSeed(seed) : random.next() < chanceOf(name),
-  ).filter((name) => seed >= LATER.fromSeed || !LATER.features.includes(name));
+  ).filter((name) => seed >= (FROM_SEED[name] ?? 0));
 }
 
 export function generate(seed: number, features: readonly Feature[] = featuresOf(seed)): Scenario {
@@ -349,7 +383,15 @@ class Draft {
 
   service(wish: Wish): Work {
     const size = { cpus: this.pick(1, 2, 2, 3), instances: this.pick(1, 1, 2) };
-    return this.submit({ kind: "service", at: 10, ...size, host: this.#host(), ...wish });
+    const makesRoom = this.has("deploys") || undefined;
+    return this.submit({
+      kind: "service",
+      at: 10,
+      makesRoom,
+      ...size,
+      host: this.#host(),
+      ...wish,
+    });
   }
 
   /** A service for a fault or a setting to aim at. */

@@ -1,5 +1,7 @@
 /** All judges, by the word with which they report. Those of limits and reports are in this file. */
+
 import { sum, unique } from "../../core/fair-shares/stories/story.ts";
+import { borrowedIn, judgeUpdates } from "./deploys.ts";
 import { amountOf, Moment, type Placed, slotsFor, unitOf } from "./moment.ts";
 import {
   judgeLoops,
@@ -37,6 +39,7 @@ const FAILED_STARTS = ["fleet.start_failing", "fleet.not_joining"];
 const JUDGES: Record<string, (moments: Moments) => Iterable<string>> = {
   WAITS: judgeWaits,
   DISPLACED: judgeServices,
+  UPDATE: judgeUpdates,
   UNSERVED: judgeRights,
   STOPPED: judgeVictims,
   REPEATED: judgeLoops,
@@ -72,7 +75,8 @@ function* judgeLimits(moments: Moments) {
     const known = knownTo(now);
     for (const machine of now.machines) {
       const here = known.filter((it) => it.machine === machine.name);
-      if (RESOURCES.some((it) => amountOf(here, it) > (machine[it] ?? 0)))
+      const room = { ...machine, cpus: machine.cpus + borrowedIn(now, here) };
+      if (RESOURCES.some((it) => amountOf(here, it) > (room[it] ?? 0)))
         yield `${machine.name} is overfull at ${now.at} s`;
     }
     // A sibling may take the quota that is kept for a lost reservation, which returns all the same.

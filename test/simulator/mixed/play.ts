@@ -22,6 +22,7 @@ import {
   type Scenario,
   type Task,
   TIMES,
+  VERSIONS,
   type Work,
 } from "./scenario.ts";
 
@@ -34,7 +35,7 @@ const END_MAX = TIMES.deletion + 7_200;
 const LAUNCHES_MAX = 16;
 /** This version of a service never becomes healthy, and replaces half of the instances at once. */
 const BROKEN = {
-  version: -1,
+  version: VERSIONS.broken,
   behavior: { healthy: false, after: "5s", exits: 1 },
   fields: {
     healthChecks: [{ path: "/" }],
@@ -81,8 +82,11 @@ class Player {
       launches.set(instance, (launches.get(instance) ?? 0) + 1);
       if (environment.RIMROCK_RUN_INSTANCE && launches.get(instance) > LAUNCHES_MAX)
         throw new Error(`Busy loop: ${instance} was launched over ${LAUNCHES_MAX} times`);
-      if (command === `${work.name} ${BROKEN.version}`) return BROKEN.behavior;
+      if (command === `${work.name} ${BROKEN.version}`)
+        return work.warmUp ? { healthy: false } : BROKEN.behavior;
+      if (command === `${work.name} ${VERSIONS.migration}`) return { after: "10s", exits: 0 };
       const stops = work.usesNotice ? "never" : "0s";
+      if (work.warmUp) return { stops, healthy: `${work.warmUp}s` };
       if (work.seconds === undefined) return { stops };
       // A length does not depend on other work, so that shrinking changes little.
       const key = work.kind === "gang" ? "" : environment.RIMROCK_RUN_INSTANCE;
@@ -265,7 +269,11 @@ class Player {
       case "brokenUpdate": {
         const service = serviceOf(work, this.#moment());
         afterward(() => cli(`service cancel /${name} --yes`));
-        const broken = { ...service, ...BROKEN.fields, command: `${name} ${BROKEN.version}` };
+        const broken = {
+          ...service,
+          ...(!work.warmUp && BROKEN.fields),
+          command: `${name} ${BROKEN.version}`,
+        };
         return cluster.wait(cluster.operator.services.deploy(broken, FORCED));
       }
       case "cancel":
@@ -479,6 +487,13 @@ function serviceOf(work: Work, now: Moment) {
     ...(volume && { volumes: [{ name: "data", size: "100M" }] }),
     ...(onePerHost && { constraints: [["hostname", "UNIQUE"]] }),
     instances: kind === "pool" ? 1 : now.wanted(work),
-    rimrock: { deadlineSeconds: 0, keep: work.keep, ...ofKind[kind] },
+    ...(work.warmUp && { healthChecks: [{ path: "/", intervalSeconds: 10 }] }),
+    // No deadline passes within a scenario.
+    rimrock: {
+      deadlineSeconds: work.makesRoom ? 3_600 : 0,
+      before: work.migrates && now.version(work) > 0 ? `${name} ${VERSIONS.migration}` : undefined,
+      keep: work.keep,
+      ...ofKind[kind],
+    },
   };
 }

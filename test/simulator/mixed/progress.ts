@@ -281,7 +281,13 @@ function mayReclaim(now: Moment, work: Work, victims: readonly Placed[]): boolea
   const { reclaimAfter, halfLife } = now.setting("policy");
   const [victim] = victims;
   const [team, loser] = [teamOf(work), teamOf(victim)];
-  if (!reclaimAfter || halfLife || !now.notice(victim) || team === loser) return false;
+  if (
+    !(reclaimAfter || isReplacement(now, work)) ||
+    halfLife ||
+    !now.notice(victim) ||
+    team === loser
+  )
+    return false;
   const active = [...now.occupying, ...now.waiting];
   if (now.rank(work, victim) !== 0 || now.waiting.some((it) => now.rank(it, work) > 0))
     return false;
@@ -305,6 +311,22 @@ function mayReclaim(now: Moment, work: Work, victims: readonly Placed[]): boolea
       resource,
     ) - amountOf(victims, resource);
   return wanted <= part(team) / unique(own.map((it) => it.role)).length && left >= total - others;
+}
+
+/** Whether all that the service lacks was lost with a machine. It reclaims under every policy. */
+function isReplacement(now: Moment, work: Work): boolean {
+  const isDead = ({ machine, state }) =>
+    state === "lost" && now.all("death").some((it) => it.machine === machine);
+  const ended = now.started(work).filter(({ end }) => end <= now.at);
+  const isUnchanged = now.actions.every(
+    (it) => it.name !== work.name || ["submit", "death"].includes(it.type),
+  );
+  return (
+    work.kind === "service" &&
+    isUnchanged &&
+    ended.every(isDead) &&
+    ended.length >= now.lacking(work)
+  );
 }
 
 /** Only preemptible work is stopped unasked, and only so that other work starts. */

@@ -15,6 +15,9 @@ export const MEM_PER_CPU = 2_048;
 /** The instances of a queue, which never becomes empty. */
 export const ENDLESS = 500;
 
+/** These stand for a task's version. */
+export const VERSIONS = { broken: -1, migration: -2 };
+
 export interface Work extends Size {
   readonly name: string;
   /** A `framework` uses only offers. A `daemon` runs on every agent. */
@@ -32,6 +35,12 @@ export interface Work extends Size {
   readonly onePerHost?: boolean;
   /** A service's disruption budget. */
   readonly keep?: number;
+  /** A service with a deadline, which therefore makes room for its updates. */
+  readonly makesRoom?: boolean;
+  /** It is healthy after so many seconds. Only its default updates are judged. */
+  readonly warmUp?: number;
+  /** Its updates begin with a migration. */
+  readonly migrates?: boolean;
   /** A job that starts on its schedule, and not by a command. */
   readonly isScheduled?: boolean;
   /** More fields of its definition. The judges read only `priority`. */

@@ -8,7 +8,7 @@
 
 import { isTerminal } from "../../protocol/task-state.ts";
 import { add, common, isEmpty, NO_RESOURCES } from "../../resources/algebra.ts";
-import type { Resources } from "../../resources/resource.ts";
+import type { Resource, Resources } from "../../resources/resource.ts";
 import { groupsOf } from "../../std/groups.ts";
 import type { Change } from "../../std/table.ts";
 import { holderOf, holdsResources } from "../facts/task.ts";
@@ -33,6 +33,10 @@ export function runningOn({ index }: MasterState, { agentId, frameworkId }: Plac
 
 export function runsUnder(executorId: string): (row: Running) => boolean {
   return (row) => ("state" in row ? row.executorId : row.id) === executorId;
+}
+
+export function isCpus({ name }: Resource): boolean {
+  return name === "cpus";
 }
 
 export function resourcesOf(rows: readonly { readonly resources: Resources }[]): Resources {
@@ -68,6 +72,7 @@ export function settleLoans(turn: Turn): void {
     if (row) places.set(`${row.agentId} ${row.frameworkId}`, row);
   }
   for (const place of places.values()) {
+    restoreExecutors(state, place);
     const rows = runningOn(state, place);
     const unbacked = ({ executorId }: CpuLoan, cpus: Resources): Resources =>
       without(cpus, resourcesOf(rows.filter(runsUnder(executorId))));
@@ -92,12 +97,31 @@ export function settleLoans(turn: Turn): void {
 
 /** The row, if the Change may be the end of a lender or the return of a borrower. */
 function loanPartyOf({ table, before, after }: Change): Place | undefined {
-  if (table === "executor") return after ? undefined : holderOf(table, before);
+  if (table === "executor") return before && after ? undefined : holderOf(table, before ?? after);
   if (table !== "task") return undefined;
   // The table name determines the row type.
   const [old, now] = [before as TaskRow | undefined, after as TaskRow | undefined];
   if (old?.terms?.budget === undefined || isTerminal(old.state)) return undefined;
   return !now || isTerminal(now.state) || (now.loan && !holdsResources(old)) ? old : undefined;
+}
+
+/** The master forgets the executors of an unreachable agent, and adopts them at their full size. */
+function restoreExecutors(state: MasterState, place: Place): void {
+  const agent = state.tables.agent.get(place.agentId);
+  if (agent === undefined || state.allocation.free(agent) !== undefined) return;
+  const rows = runningOn(state, place);
+  for (const executor of rows.filter((it) => !("state" in it) && !it.loan)) {
+    const loans = rows.filter(runsUnder(executor.id)).flatMap(({ loan }) => loan ?? []);
+    if (loans[0] === undefined) continue;
+    const lender = resourcesOf(rows.filter(runsUnder(loans[0].executorId))).filter(isCpus);
+    const cpus = common(executor.resources, loans.map((it) => it.cpus).reduce(without, lender));
+    if (!isEmpty(cpus))
+      put(state, {
+        ...executor,
+        resources: without(executor.resources, cpus),
+        loan: { ...loans[0], cpus },
+      });
+  }
 }
 
 function inherit(state: MasterState, heirs: readonly Running[], freed: Resources): void {

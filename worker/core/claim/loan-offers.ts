@@ -5,7 +5,7 @@
 
 import { add, common, equals, isEmpty, NO_RESOURCES } from "../../resources/algebra.ts";
 import { meteredIn, quantityOf } from "../../resources/quantities.ts";
-import type { Resource, Resources } from "../../resources/resource.ts";
+import type { Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import type { Change } from "../../std/table.ts";
 import { allocationOf } from "../allocator/allocation.ts";
@@ -19,7 +19,7 @@ import type { AgentRow, OfferRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf, taskKey } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
-import { resourcesOf, runningOn, runsUnder } from "./cpu-loans.ts";
+import { isCpus, resourcesOf, runningOn, runsUnder } from "./cpu-loans.ts";
 import { extrasOf } from "./deliver.ts";
 import { offerRows } from "./kept-offers.ts";
 import { claimKeyOf, Fitter, holdsInOrder, without } from "./openings.ts";
@@ -112,7 +112,7 @@ function fitBeside(state: MasterState, fitter: Fitter, taskId: string): Fit | un
     resourcesOf(idle),
     lent.filter(({ name }) => name === "mem" || name === "disk"),
   );
-  const open = add(free, resourcesOf(offers.filter((it) => !it.contest)));
+  const open = add(free, resourcesOf(offers.filter(isOrdinary)));
   const sources = [resourcesOf([...kept, ...own]), open, spare, lent.filter(isCpus)];
   const usable = common(sources.reduce(add), fitter.usableOf(agent));
   if (fitter.instancesIn(usable) === 0) return undefined;
@@ -155,7 +155,7 @@ function offerFit(turn: Turn, claim: ClaimRow, fit: Fit, outbox: Outbox): void {
   const lacking = (): Resources =>
     without(room, add(resourcesOf(kept), allocation.free(agent) ?? NO_RESOURCES));
   for (const offer of index.offersOfAgent(agent.id))
-    if (!offer.contest && !isEmpty(lacking())) rescindOffer(turn, offer);
+    if (isOrdinary(offer) && !isEmpty(lacking())) rescindOffer(turn, offer);
   for (const hold of holds.flatMap((it) => tables.hold.get(keyOf.hold(it)) ?? [])) {
     // The claim's own hold gives up its quota and its ports in any case.
     const isOwn = claimKeyOf(hold) === keyOf.claim(claim);
@@ -169,8 +169,4 @@ function offerFit(turn: Turn, claim: ClaimRow, fit: Fit, outbox: Outbox): void {
     outbox.offer(claim, agent, add(withPorts, extras), { delivery, loan }),
   );
   state.claims.roomChanged(agent.id);
-}
-
-function isCpus({ name }: Resource): boolean {
-  return name === "cpus";
 }

@@ -90,8 +90,12 @@ export function beginReview(turn: Turn): void {
   claims.work -= tables.claim.size;
   reviewBelowShare(turn);
   // Fair shares follow past use, even while no task ends.
-  const { reclaimAfterMs, halfLifeMs } = tables.cluster.get("cluster")?.sharing ?? {};
-  if (isPreemptible && reclaimAfterMs !== undefined && halfLifeMs !== undefined)
+  const { halfLifeMs } = tables.cluster.get("cluster")?.sharing ?? {};
+  if (
+    isPreemptible &&
+    halfLifeMs !== undefined &&
+    tables.claim.rows().some((it) => isReclaimOnFor(state, it))
+  )
     claims.reviewPreemptionAt(nowMs + Math.ceil(halfLifeMs / 32));
   for (const claim of tables.claim.rows()) {
     const { offered = 0, served = 0 } = tables.plan.get(keyOf.claim(claim)) ?? {};

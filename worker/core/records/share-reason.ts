@@ -3,7 +3,7 @@
 import { quantityOf } from "../../resources/quantities.ts";
 import { formatDuration } from "../../std/duration.ts";
 import { formatAmount, formatResource, formatSpan, percentOf } from "../../std/readable.ts";
-import { unitOf } from "../facts/claim.ts";
+import { isReclaimOnFor, unitOf } from "../facts/claim.ts";
 import { wantsGpus } from "../facts/gpus.ts";
 import { shareReportOf } from "../share/report.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
@@ -12,6 +12,7 @@ import type { MasterState } from "../state/state.ts";
 /** A shorter wait does not suggest that the tasks in the claim's way run for long. */
 const PATIENCE_MS = 120_000;
 const PREEMPTIBLE = "rimrock role preemptible ROLE=30s";
+const ONLY_PREEMPTIBLE = `It can reclaim that only from preemptible roles: \`${PREEMPTIBLE}\`.`;
 
 /** For a claim whose start time is unknown. Undefined unless it fits into its role's fair share. */
 export function shareReason(
@@ -19,8 +20,7 @@ export function shareReason(
   claim: ClaimRow,
   nowMs: number,
 ): string | undefined {
-  const { sharing } = state.tables.cluster.get("cluster") ?? {};
-  const isOn = sharing?.reclaimAfterMs !== undefined;
+  const isOn = isReclaimOnFor(state, claim);
   if (!isOn && nowMs < claim.createdMs + PATIENCE_MS) return undefined;
   const { fairShare, use, past, reclaimsMs } = shareReportOf(state, claim.role, nowMs);
   const kinds = wantsGpus(claim) ? ["gpus"] : ["cpus", "mem"];
@@ -34,6 +34,7 @@ export function shareReason(
   const share = formatResource(kind, quantityOf(fairShare, kind) / 1_000);
   const before = past ? `, and its past use is ${percentOf(past.share)} %` : "";
   const standing = `Its role uses ${used} of a fair share of ${share}${before}.`;
+  if (claim.reclaims) return `${standing} ${ONLY_PREEMPTIBLE}`;
   if (!isOn || reclaimsMs === undefined) return `${standing} ${reclaimAdvice(state)}`;
   return reclaimsMs > nowMs
     ? `${standing} It may reclaim that in ${formatSpan(Math.max(1_000, reclaimsMs - nowMs))}.`
@@ -43,8 +44,7 @@ export function shareReason(
 /** Follows a sentence about a role's fair share. */
 export function reclaimAdvice({ tables }: MasterState): string {
   const { policy, sharing } = tables.cluster.get("cluster") ?? {};
-  if (sharing?.reclaimAfterMs !== undefined)
-    return `It can reclaim that only from preemptible roles: \`${PREEMPTIBLE}\`.`;
+  if (sharing?.reclaimAfterMs !== undefined) return ONLY_PREEMPTIBLE;
   const halfLife = sharing?.halfLifeMs && ` --half-life ${formatDuration(sharing.halfLifeMs)}`;
   const command = `rimrock policy set ${policy} --reclaim-after 2min${halfLife || ""}`;
   return (

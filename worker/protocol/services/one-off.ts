@@ -9,7 +9,7 @@ import type { Misfit } from "./answers.ts";
 export const ATTACHED_LABEL = "rimrock.attached";
 /** A Docker label: how many of a definition's `args` belong to its entrypoint, not its command. */
 export const ENTRYPOINT_ARGUMENTS = "rimrock.entrypoint-arguments=";
-/** A one-off task that finds no room in this time is dropped. */
+/** A one-off task that finds no room in this time is dropped, not counting its victims' notice. */
 export const ONE_OFF_WAIT_MS = 60_000;
 
 /** What differs from the service. */
@@ -30,6 +30,8 @@ export interface OneOffRequest {
 export interface OneOff {
   /** The name of its task, which exists once it has an agent. */
   readonly task_name: string;
+  /** The ID of its claim while it waits. Absent if the control plane is 0.3.0 or older. */
+  readonly claim_id?: string | undefined;
   /** Why it has to wait for room. */
   readonly misfit?: Misfit | undefined;
 }

@@ -68,17 +68,18 @@ async function runOneOff(
   const { size, variables } = terminalOf(context, values);
   if (!interactive && context.keyboard.isRedirected)
     warn(context, "standard input is not passed to the command; add -i to pass it");
-  const { task_name: name, misfit } = await context.operator.services.run(
-    await serviceIdOf(context, service, { changes: true }),
-    {
-      command,
-      entrypoint: entrypoint === undefined ? undefined : wordsOf(entrypoint),
-      env: { ...variables, ...Object.fromEntries(orFail(pairs("env", values.env), failUsage)) },
-      ...{ user, workdir, image, terminal: size },
-    },
-  );
+  const {
+    task_name: name,
+    claim_id,
+    misfit,
+  } = await context.operator.services.run(await serviceIdOf(context, service, { changes: true }), {
+    command,
+    entrypoint: entrypoint === undefined ? undefined : wordsOf(entrypoint),
+    env: { ...variables, ...Object.fromEntries(orFail(pairs("env", values.env), failUsage)) },
+    ...{ user, workdir, image, terminal: size },
+  });
   if (misfit) warn(context, printable(`waiting for room: ${misfit.why}`));
-  const until = watchOf(context, name);
+  const until = watchOf(context, name, claim_id);
   const { id, agent, framework } = await until(async (task) => task);
   const container = { value: attachedNameOf(framework.id, id) };
   const call = {
@@ -114,17 +115,22 @@ async function runOneOff(
 }
 
 /** Returns a function that polls the task until `found` gives a result. */
-function watchOf({ operator: { records, clock } }: CommandContext, name: string) {
+function watchOf({ operator }: CommandContext, name: string, claimId?: string) {
+  const { records, clock } = operator;
+  // The task waits longer if other tasks are being preempted for it.
+  const isWaiting = async (): Promise<boolean> =>
+    claimId !== undefined && (await operator.claims({ id: claimId })).claims.length > 0;
   return async <T>(
     found: (task: TaskRecord) => Promise<T | undefined>,
     signal = new AbortController().signal,
   ): Promise<T> => {
-    const startMs = clock.now();
+    let endMs = clock.now() + ONE_OFF_WAIT_MS;
     for (let ms = POLL_MS.initial; ; ms = Math.min(1.2 * ms, POLL_MS.max)) {
       const [task] = (await records.search("tasks", { name }, { signal })).tasks;
       const result = task && (await found(task));
       if (result !== undefined) return result;
-      if (!task && clock.now() - startMs > ONE_OFF_WAIT_MS + 5 * POLL_MS.max)
+      if (!task && clock.now() > endMs && (await isWaiting())) endMs = clock.now();
+      if (!task && clock.now() > endMs + 5 * POLL_MS.max)
         noStatus(
           `no agent had room for the task within ${ONE_OFF_WAIT_MS / 1_000} s; see: rimrock status`,
         );

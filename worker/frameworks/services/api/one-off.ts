@@ -1,6 +1,7 @@
 /** `POST /services/run`. */
 
 import { anyText } from "../../../api/parameters.ts";
+import { serviceClaimId } from "../../../protocol/claim-limits.ts";
 import type { OneOff } from "../../../protocol/services/one-off.ts";
 import { bodyOf, parametersOf, refuse, valid } from "../../route.ts";
 import { parse } from "../../task/schema.ts";
@@ -36,5 +37,5 @@ export async function runOneOff(asking: Asking<"POST /services/run">): Promise<O
   const misfit = (await checkFit(visit, [{ spec, restarts: false }])).misfits.get(spec.id);
   if (misfit?.impossible) refuse(422, `${subject}. ${misfit.why}`);
   accepted(visit.command({ type: "START_ONE_OFF", serviceId, spec }));
-  return { task_name: taskName(spec.id), misfit };
+  return { task_name: taskName(spec.id), claim_id: serviceClaimId(spec.id), misfit };
 }

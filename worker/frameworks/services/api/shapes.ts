@@ -15,7 +15,9 @@ import { APP_TASK, instancesOf, isPod, sizesOf } from "../../../protocol/service
 import { wantedCount } from "../core/facts/queue.ts";
 import { exitCodeOf, exitsOf, isFailure } from "../core/instances/exits.ts";
 import { restartsOf } from "../core/instances/restart-count.ts";
+import { isAdvancing } from "../core/instances/stalls.ts";
 import { hasFailed, runStateOf } from "../core/instances/steps.ts";
+import { replicasOf } from "../core/lifecycle/replicas.ts";
 import {
   healthOf,
   isRunning,
@@ -74,6 +76,7 @@ export function stateOf(state: State, id: string, nowMs: number): ServiceState {
   const isStuck = (it: rows.InstanceRow) =>
     isWaiting(it) && !it.site && nowMs - (downSinceMs ?? it.sinceMs) >= STUCK_MS;
   if (lockOf(state, id) && !instancesOfService(state, id).some(isStuck)) return "deploying";
+  if (rollout && isAdvancing(state, replicasOf(state, id, nowMs))) return "deploying";
   if (waiting > 0 || awaits) return "waiting";
   const service = state.services.get(id);
   if (service?.spec.rimrock.step && instancesOf(service.spec) > 0) {

@@ -124,6 +124,8 @@ export interface TargetRow extends Row {
   readonly fleetSite?: Site | undefined;
   readonly want?: Want | undefined;
   readonly kept?: Kept | undefined;
+  /** For a one-off task: how long it waits, because tasks are being preempted for it. */
+  readonly preemptsUntilMs?: number | undefined;
   /** Since when it has had instances left to launch. */
   readonly queuedMs?: number | undefined;
   /** It was last looked at during a reconciliation, and needs another look after it. */
@@ -472,6 +474,7 @@ export interface MaintenanceRow extends Closure, Row {
   readonly agentId: string;
   /** `fromMs` has passed, so instances leave the agent. */
   readonly isClosed: boolean;
+  readonly closedMs?: number | undefined;
   /** The agent is being drained, so the instances that cannot move are stopped. */
   readonly isDrain?: boolean | undefined;
   /** The drain waits for jobs and runs, which may need the instances that stay in place. */

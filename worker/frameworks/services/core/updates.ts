@@ -10,6 +10,7 @@ import { parseTaskId } from "../model/ids.ts";
 import { handleBackupUpdate } from "./backups/tasks.ts";
 import { backOff, countUnhealthy, recordFailure } from "./instances/backoff.ts";
 import { afterExit, isFailure } from "./instances/exits.ts";
+import { RESTART_MS } from "./instances/loans.ts";
 import { failuresAfter } from "./instances/restart-count.ts";
 import { endRun } from "./instances/steps.ts";
 import { announceCutOff } from "./instances/stuck.ts";
@@ -27,9 +28,6 @@ import type { InstanceRow, Launch, Task } from "./rows.ts";
 import { agentOf, definitionOf, targetOf } from "./selectors.ts";
 import { notifyOfTask, type Turn } from "./turn.ts";
 import { unknownTask } from "./volume-store/orphaned-tasks.ts";
-
-/** An instance that has not restarted so long after its backoff has lost its room. */
-const RESTART_MS = 30_000;
 
 export function handleUpdate(turn: Turn, reported: mesos.TaskStatus): void {
   const before = instanceOf(turn, reported);
@@ -176,10 +174,6 @@ function endLaunch(
     leaveSharedVolumes(turn, instance);
     const freed = stays ? {} : { site: undefined, lostSinceMs: undefined };
     const hasFailed = failed !== undefined || wasKilledUnhealthy(instance.launch, status);
-    const keepsRoom =
-      instance.launch.isProved &&
-      !isPreempted(status) &&
-      targetOf(turn.state, instance.serviceId).rollout;
     putInstance(turn, {
       ...instance,
       ...freed,
@@ -187,10 +181,25 @@ function endLaunch(
       launch: undefined,
       sinceMs: turn.nowMs,
       retryMs,
-      keepsRoomMs: keepsRoom ? (retryMs ?? turn.nowMs) + RESTART_MS : undefined,
+      keepsRoomMs: keepsRoom(turn, instance, status)
+        ? (retryMs ?? turn.nowMs) + RESTART_MS
+        : undefined,
       failures: failuresAfter(instance, { hasFailed }),
     });
   }
+}
+
+/** Whether it has worked during this rollout, and can be expected to start again. */
+function keepsRoom({ state }: Turn, instance: InstanceRow, status: mesos.TaskStatus): boolean {
+  const hasWorked = instance.launch?.isProved || instance.keepsRoomMs !== undefined;
+  const cannotStart =
+    status.state === "TASK_ERROR" || status.reason === "REASON_CONTAINER_LAUNCH_FAILED";
+  return (
+    hasWorked &&
+    !cannotStart &&
+    !isPreempted(status) &&
+    targetOf(state, instance.serviceId).rollout !== undefined
+  );
 }
 
 /** Unlike `failedTask`, it counts lost machines and kills by others, but no rejected launch. */

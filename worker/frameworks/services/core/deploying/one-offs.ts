@@ -62,7 +62,11 @@ export function expiryMsOf({ oneOffOf, createdAt }: Definition): number {
 export function expireOneOff({ state, nowMs, dirty }: Turn, replicas: Replicas): void {
   const { target, definition, all } = replicas;
   if (definition.oneOffOf === undefined || target.count === 0 || !all.some(isWaiting)) return;
-  if (nowMs < expiryMsOf(definition) && state.services.has(definition.oneOffOf)) return;
+  if (
+    nowMs < (target.preemptsUntilMs ?? expiryMsOf(definition)) &&
+    state.services.has(definition.oneOffOf)
+  )
+    return;
   state.targets.put({ ...target, count: 0 });
   dirty.add(target.id);
 }

@@ -6,8 +6,9 @@
  * instance that crashes borrows them back, and ending a loan means stopping one of the two.
  */
 
-import { scalarsOf } from "../../../../protocol/services/run-spec.ts";
+import { isPod, type RunSpec, scalarsOf } from "../../../../protocol/services/run-spec.ts";
 import { isTerminal } from "../../../../protocol/task-state.ts";
+import { defined } from "../../../../std/assert.ts";
 import type { Pending } from "../../../core/pending.ts";
 import { parentOf, parseTaskId } from "../../model/ids.ts";
 import { mayExit } from "../../model/lifecycle.ts";
@@ -20,7 +21,7 @@ import {
   whenFullOf,
 } from "../../model/when-full.ts";
 import { isRequiredTo } from "../facts/dependents.ts";
-import { retire } from "../lifecycle/instances.ts";
+import { putInstance, retire } from "../lifecycle/instances.ts";
 import { launchMsOf, placeableOf, type Replicas } from "../lifecycle/replicas.ts";
 import { staysInPlace } from "../rows/bounds.ts";
 import { isDone, isServing, isWaiting } from "../rows/instance-facts.ts";
@@ -32,6 +33,8 @@ import { relapsingUntilMs } from "./relapses.ts";
 
 /** A claim lists so many, on as many agents as possible. */
 const LENDERS_MAX = 32;
+/** An instance that has not restarted so long after its backoff has lost its room. */
+export const RESTART_MS = 30_000;
 
 export interface Loan {
   readonly borrower: InstanceRow;
@@ -46,8 +49,8 @@ export function loanOf(state: State, borrower: InstanceRow): Loan | undefined {
   const { specId, instanceId = "" } = parseTaskId(taskId) ?? {};
   const found = state.instances.get(instanceId);
   const lender = found?.launch?.tasks.some(({ id }) => id === taskId) ? found : undefined;
-  if (specId !== borrower.serviceId) return { borrower, lender, endsMs: Infinity };
-  return lender && { borrower, lender, endsMs: stagedMs + LOAN_MAX_MS };
+  const isOpen = lender !== undefined || specId !== borrower.serviceId;
+  return isOpen ? { borrower, lender, endsMs: stagedMs + LOAN_MAX_MS } : undefined;
 }
 
 export function loansOf(state: State, instances: readonly InstanceRow[]): readonly Loan[] {
@@ -89,7 +92,8 @@ export function lendersFor(
   const loans = loansOf(state, all);
   const count = isOld ? 1 : quarterOf(target.count) - loans.length;
   const busy = new Set(loans.flatMap(({ borrower, lender }) => [borrower, lender]));
-  const { role } = definitionOf(state, instance).spec;
+  const { spec } = definitionOf(state, instance);
+  const suits = (it: RunSpec): boolean => it.role === spec.role && [spec, it].every(stopsInTime);
   const able = candidatesFor(state, replicas, { isOld }).filter(
     (it) =>
       !busy.has(it) &&
@@ -98,13 +102,21 @@ export function lendersFor(
       !it.reservation &&
       it.lostSinceMs === undefined &&
       !state.index.closuresOfAgent.has(it.site?.agentId ?? "") &&
-      definitionOf(state, it).spec.role === role,
+      suits(definitionOf(state, it).spec),
   );
   const onAgents = new Map(able.toReversed().map((it) => [it.site?.agentId, it]));
   const lenders = [...new Set([...[...onAgents.values()].reverse(), ...able])]
     .slice(0, LENDERS_MAX)
     .flatMap(({ launch }) => launch?.tasks.find((it) => !isTerminal(it.state))?.id ?? []);
   return count > 0 && lenders.length > 0 ? { count, lenders } : undefined;
+}
+
+/** A loan goes on through the grace period of the instance that stops. */
+function stopsInTime(spec: RunSpec): boolean {
+  const periods = isPod(spec)
+    ? spec.containers.map(({ lifecycle }) => lifecycle?.killGracePeriodSeconds)
+    : [spec.taskKillGracePeriodSeconds];
+  return periods.every((seconds = 0) => seconds * 1_000 <= LOAN_MAX_MS);
 }
 
 function candidatesFor(
@@ -127,43 +139,76 @@ function candidatesFor(
 /** A stage of `converge`. It comes before the update, which might stop another old instance. */
 export function endLoans(turn: Turn, replicas: Replicas): void {
   const { state, nowMs } = turn;
+  if (!isInformed(state)) return;
+  for (const { borrower, lender, endsMs } of loansOf(state, replicas.all)) {
+    if (borrower.lostSinceMs !== undefined) continue;
+    const pair = lender?.serviceId === borrower.serviceId ? [borrower, lender] : undefined;
+    const stopping = (pair ?? [borrower]).find(({ launch }) => launch?.stop);
+    if (stopping) limitDrain(turn, stopping, endsMs);
+    else if (pair) settlePair(turn, replicas, pair, { isOverdue: nowMs >= endsMs });
+    // A migration may have run in part, so its end must count as a failure.
+    else if (nowMs >= endsMs || !makesRoom(state, replicas))
+      for (const { id } of borrower.launch?.tasks ?? []) state.session.ledger.kill(id);
+  }
+  if (replicas.isUpdating && !turn.dirty.has(replicas.target.id)) returnInherited(turn, replicas);
+}
+
+function limitDrain(turn: Turn, instance: InstanceRow, dueMs: number): void {
+  const { launch } = instance;
+  if (launch?.stop?.state === "DRAINING" && launch.stop.dueMs > dueMs)
+    putInstance(turn, { ...instance, launch: { ...launch, stop: { ...launch.stop, dueMs } } });
+}
+
+function settlePair(
+  turn: Turn,
+  replicas: Replicas,
+  pair: readonly InstanceRow[],
+  { isOverdue }: { readonly isOverdue: boolean },
+): void {
   const { target, definition } = replicas;
-  const { rollout } = target;
-  for (const { borrower, lender, endsMs } of isInformed(state)
-    ? loansOf(state, replicas.all)
-    : []) {
-    if (borrower.launch?.stop || borrower.lostSinceMs !== undefined) continue;
-    if (lender?.serviceId !== target.id) {
-      if (rollout === undefined) stopMigration(turn, borrower);
-      continue;
-    }
-    if (lender.launch?.stop) continue;
-    const pair = [borrower, lender];
-    const fresh = pair.find(({ revision }) => revision === definition.revision);
-    const old = pair.find(({ revision }) => revision !== definition.revision);
-    if (fresh && old && isDone(fresh)) retire(turn, old);
-    else if (!fresh || !old || !makesRoom(state, replicas) || nowMs >= endsMs) {
-      retire(turn, pair.find((it) => !isServing(it)) ?? fresh ?? borrower);
-      if (rollout && nowMs >= endsMs)
-        state.targets.put({ ...target, rollout: { ...rollout, hasOverrun: true } });
-    }
+  const fresh = pair.find(({ revision }) => revision === definition.revision);
+  const old = pair.find(({ revision }) => revision !== definition.revision);
+  if (fresh && old && isDone(fresh)) retire(turn, old);
+  else if (!fresh || !old || isOverdue || !makesRoom(turn.state, replicas)) {
+    retire(turn, defined(pair.find((it) => !isServing(it)) ?? fresh ?? old, "a pair has members"));
+    if (target.rollout && isOverdue)
+      turn.state.targets.put({ ...target, rollout: { ...target.rollout, hasOverrun: true } });
   }
 }
 
-/** It must not start again by itself, since it may have run in part. */
-function stopMigration(turn: Turn, { launch }: InstanceRow): void {
-  for (const { id } of launch?.tasks ?? []) turn.state.session.ledger.kill(id);
+/** When a crashed lender stops trying to borrow its CPUs back, which quota may prevent. */
+export function returnMsOf({ keepsRoomMs = Infinity }: InstanceRow): number {
+  return keepsRoomMs - RESTART_MS + BORROW_AFTER_MS;
+}
+
+/** Stops a new instance that is not ready, and has inherited what its crashed lender now lacks. */
+function returnInherited(turn: Turn, replicas: Replicas): void {
+  const { pending, nowMs } = replicas;
+  for (const old of restartingOf(replicas).filter((it) => returnMsOf(it) <= nowMs)) {
+    const heir = pending.find(
+      ({ launch }) => launch?.lender && parseTaskId(launch.lender)?.instanceId === old.id,
+    );
+    if (heir === undefined || isServing(heir)) continue;
+    retire(turn, heir);
+    putInstance(turn, { ...old, keepsRoomMs: nowMs + RESTART_MS });
+  }
+}
+
+/** The old instances that have crashed during the update, and are about to start again. */
+function restartingOf(replicas: Replicas): readonly InstanceRow[] {
+  const { definition, pending, nowMs, isUpdating } = replicas;
+  if (!isUpdating || staysInPlace(definition.spec)) return [];
+  // The new version may be the fix for an old one that keeps crashing.
+  if (nowMs < relapsingUntilMs(replicas)) return [];
+  return pending.filter(
+    (it) => isWaiting(it) && it.revision !== definition.revision && nowMs < (it.keepsRoomMs ?? 0),
+  );
 }
 
 /** Those that may launch on kept room now. No new instance takes that of a crashed old one. */
 export function keptRoomTakers(replicas: Replicas): readonly InstanceRow[] {
-  const { definition, pending, nowMs, isUpdating } = replicas;
-  const placeable = placeableOf(replicas, nowMs);
-  const isRestarting = (it: InstanceRow): boolean =>
-    isWaiting(it) && it.revision !== definition.revision && nowMs < (it.keepsRoomMs ?? 0);
-  if (!isUpdating || staysInPlace(definition.spec) || !pending.some(isRestarting)) return placeable;
-  // The new version may be the fix for an old one that keeps crashing.
-  return nowMs < relapsingUntilMs(replicas) ? placeable : placeable.filter(isRestarting);
+  const [placeable, restarting] = [placeableOf(replicas, replicas.nowMs), restartingOf(replicas)];
+  return restarting.length > 0 ? placeable.filter((it) => restarting.includes(it)) : placeable;
 }
 
 /** The task whose CPUs the batch's offer of this agent lends. */

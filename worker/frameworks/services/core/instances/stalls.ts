@@ -4,8 +4,10 @@
  */
 
 import { type PreemptionNotice, serviceOfClaim } from "../../../../protocol/claim-limits.ts";
+import { ONE_OFF_WAIT_MS } from "../../../../protocol/services/one-off.ts";
 import { decodeUtf8 } from "../../../../protocol/wire/utf8.ts";
 import { defined } from "../../../../std/assert.ts";
+import { least } from "../../../../std/least.ts";
 import { isSameJson } from "../../../../std/plain-json.ts";
 import {
   fitsRoomOf,
@@ -17,13 +19,13 @@ import {
 } from "../../model/when-full.ts";
 import { retire } from "../lifecycle/instances.ts";
 import { placeableOf, type Replicas } from "../lifecycle/replicas.ts";
-import { isServing, isWaiting } from "../rows/instance-facts.ts";
+import { healthOf, isRunning, isServing, isWaiting } from "../rows/instance-facts.ts";
 import type { RoomSearch, Stall } from "../rows/room.ts";
 import type { InstanceRow, Rollout } from "../rows.ts";
-import { definitionAt, isInformed } from "../selectors.ts";
+import { definitionAt, isInformed, rowsOf } from "../selectors.ts";
 import { CONTACT_KEY, type State } from "../state.ts";
 import type { Turn } from "../turn.ts";
-import { borrowMsOf, isMigration, loansOf, makesRoom } from "./loans.ts";
+import { borrowMsOf, isMigration, loansOf, makesRoom, returnMsOf } from "./loans.ts";
 
 /** From the end of a notice until the launch, and between two looks at a silent master. */
 const SLACK_MS = 2_000;
@@ -59,6 +61,11 @@ function stallOf(state: State, replicas: Replicas): Stall | undefined {
   return isSame ? known : { state: "WAITING", sinceMs: nowMs, isDown };
 }
 
+/** Whether pending instances only wait for their turn, since the update goes a few at a time. */
+export function isAdvancing(state: State, replicas: Replicas): boolean {
+  return makesRoom(state, replicas) && replicas.all.some(isServing) && underWay(replicas) > 0;
+}
+
 /** How many replacements have room: their new instance is starting, or their old one stopping. */
 function underWay({ definition, pending, leaving }: Replicas): number {
   const starting = pending.filter((it) => it.launch && it.revision === definition.revision);
@@ -70,8 +77,7 @@ function makeRoom(turn: Turn, replicas: Replicas, { startedMs, stopsFirst }: Rol
   const { target, definition, all, old } = replicas;
   const { spec } = definition;
   if (whenFullOf(spec) === "stop-first" && mayStopOld(state, replicas)) {
-    // One that has crashed during the update may be about to serve again.
-    const broken = old.find(({ launch }) => launch && launch.stagedMs < startedMs);
+    const broken = old.find((it) => isBroken(it, startedMs));
     if (broken && !all.some(isServing)) {
       retire(turn, broken);
       return { stall: undefined };
@@ -84,9 +90,19 @@ function makeRoom(turn: Turn, replicas: Replicas, { startedMs, stopsFirst }: Rol
   return isReplacing && underWay(replicas) === 0 ? { reclaims: true } : {};
 }
 
-/** Whether the new version has not failed yet, and gets the room of any old instance that stops. */
-function mayStopOld(state: State, { target, definition, old, displaced }: Replicas): boolean {
-  if (target.lastFailure?.version === target.version || displaced.size > 0) return false;
+/** One that is unreachable, still starting, or back from a crash may be about to serve. */
+function isBroken(instance: InstanceRow, updatedMs: number): boolean {
+  const { isProved, stagedMs = Infinity } = instance.launch ?? {};
+  return isRunning(instance) && stagedMs < updatedMs && (isProved || healthOf(instance) === false);
+}
+
+/** Whether the new version is not failing, and gets the room of any old instance that stops. */
+function mayStopOld(
+  state: State,
+  { target, definition, old, pending, displaced }: Replicas,
+): boolean {
+  const isFailing = pending.some((it) => it.failures?.revision === definition.revision);
+  if (isFailing || displaced.size > 0) return false;
   return [...new Set(old.map(({ version }) => version))].every((version) =>
     fitsRoomOf(definition.spec, definitionAt(state, target.id, version).spec),
   );
@@ -101,24 +117,45 @@ export function stoppedFirst(state: State, replicas: Replicas): number {
   return Math.min(count, stopFirstCount(definition.spec, target.count));
 }
 
-/** Whether the claim of this waiting instance needs room that its service cannot make. */
-export function reclaimsFor(replicas: Replicas, instance: InstanceRow): boolean {
-  const { target, definition, displaced, unreachable } = replicas;
-  const { rollout, kept } = target;
-  if (definition.oneOffOf || (definition.spec.rimrock.step && !mayBorrowOnce(definition.spec)))
-    return true;
-  if (definition.spec.rimrock.everyAgent) return false;
-  if (displaced.size > 0 || unreachable > 0 || kept?.isLost) return true;
-  return (
-    instance.revision === definition.revision && Boolean(rollout?.canaries || rollout?.reclaims)
+/** For how many instances like this waiting one the service needs room that it cannot make. */
+export function reclaimedCount(state: State, replicas: Replicas, instance: InstanceRow): number {
+  const { target, definition, active, pending, displaced, unreachable } = replicas;
+  const { count, rollout, kept } = target;
+  const { spec } = definition;
+  if (definition.oneOffOf || (spec.rimrock.step && !mayBorrowOnce(spec))) return 1;
+  if (spec.rimrock.everyAgent) return 0;
+  const hasRoom = (it: InstanceRow): boolean => it.launch !== undefined && !displaced.has(it);
+  const starting = pending.filter(hasRoom).length;
+  // A service that is short of instances keeps the displaced ones beside their successors.
+  const closures = [...displaced].flatMap(({ site }) => [
+    ...state.index.closuresOfAgent.get(site?.agentId ?? ""),
+  ]);
+  const closedMs = least(rowsOf(state.maintenance, closures).map((it) => it.closedMs)) ?? Infinity;
+  const moved = active.filter(
+    (it) => hasRoom(it) && it.incarnation === 1 && (it.launch?.stagedMs ?? 0) >= closedMs,
+  );
+  // Witnesses report a dead machine before the master does.
+  const lost = kept?.hadCount
+    ? Math.min(count, kept.hadCount) - active.filter(hasRoom).length
+    : unreachable - starting;
+  // An update preempts for a few instances, and then goes on in the room of the old ones.
+  const updated =
+    rollout?.canaries ?? (rollout?.reclaims ? quarterOf(count) - underWay(replicas) : 0);
+  return Math.max(
+    0,
+    lost,
+    displaced.size - Math.max(starting, moved.length),
+    instance.revision === definition.revision ? updated : 0,
   );
 }
 
-/** The rollout waits for the victims, unless their notice would take most of its deadline. */
+/** A one-off task waits for its victims. So does a rollout, for up to half of its remaining time. */
 export function hearPreemption({ state, dirty, nowMs }: Turn, data: Uint8Array): void {
   const text = defined(decodeUtf8(data), "the master sends UTF-8");
   const { claimId, endsMs }: PreemptionNotice = JSON.parse(text);
   const target = state.targets.get(serviceOfClaim(claimId));
+  if (target && definitionAt(state, target.id, target.version).oneOffOf)
+    state.targets.put({ ...target, preemptsUntilMs: endsMs + ONE_OFF_WAIT_MS });
   if (!target?.rollout?.deadlineMs || endsMs > (nowMs + target.rollout.deadlineMs) / 2) return;
   const stall = { state: "PREEMPTING", untilMs: endsMs + SLACK_MS } as const;
   state.targets.put({ ...target, rollout: { ...target.rollout, stall } });
@@ -128,9 +165,9 @@ export function hearPreemption({ state, dirty, nowMs }: Turn, data: Uint8Array):
 /** When the rollout's search for room next changes. Some are past, or infinite. */
 export function roomTimesOf(state: State, replicas: Replicas): readonly number[] {
   const { target, all, pending, nowMs } = replicas;
-  if (target.rollout === undefined) return [];
+  if (target.rollout === undefined) return [target.preemptsUntilMs ?? Infinity];
   const waiting = pending.filter(isWaiting);
-  const times = waiting.flatMap(({ keepsRoomMs }) => keepsRoomMs ?? []);
+  const times = waiting.flatMap((it) => [returnMsOf(it), it.keepsRoomMs ?? Infinity]);
   if (!makesRoom(state, replicas)) return times;
   const { stall } = target.rollout;
   if (stall?.state === "PREEMPTING") times.push(stall.untilMs);

@@ -11,13 +11,12 @@ import type { Wishes } from "../../../core/claims.ts";
 import type { Pending } from "../../../core/pending.ts";
 import { needsFor } from "../../../core/tenants.ts";
 import { needsOf } from "../../model/needs.ts";
-import { quarterOf } from "../../model/when-full.ts";
 import { provenOf } from "../autoscaling/pool.ts";
 import { findStandalone } from "../facts/copies.ts";
 import { isTied, projectNeeds, tiedServices } from "../facts/home.ts";
 import { delayedUntilMs } from "../facts/queue.ts";
 import { keptRoomTakers, lendersFor, makesRoom } from "../instances/loans.ts";
-import { reclaimsFor } from "../instances/stalls.ts";
+import { reclaimedCount } from "../instances/stalls.ts";
 import { launchMsOf, placeableOf, type Replicas, replicasOf } from "../lifecycle/replicas.ts";
 import type { Definition, InstanceRow } from "../rows.ts";
 import { agentOf, definitionAt, ownedOf, rowsOf } from "../selectors.ts";
@@ -164,13 +163,12 @@ function pendingOf(
   const homeId =
     replicas.home?.agentId ?? (isKept ? keptHomeOf(state, replicas)?.agentId : undefined);
   const [one, scalars] = [oneInstanceOf(definition), unprotectedOf(first)];
-  const reclaims = !isDemand && reclaimsFor(replicas, first);
+  const reclaimed = isDemand ? 0 : reclaimedCount(state, replicas, first);
   return {
     ...one,
-    ...(!isDemand && { loans: lendersFor(state, replicas, first), reclaims }),
+    ...(!isDemand && { loans: lendersFor(state, replicas, first), reclaims: reclaimed > 0 }),
     ...(scalars && { needs: { ...one.needs, parts: [{ scalars }], volumes: [] } }),
-    count:
-      agents?.length ?? Math.min(alike.length, reclaims ? mostReclaimedFor(replicas) : Infinity),
+    count: agents?.length ?? Math.min(alike.length, reclaimed || Infinity),
     isKept,
     claimAfterMs: isKept ? CLAIM_KEPT_AFTER_MS : CLAIM_AFTER_MS,
     // It would decline what is kept for it while it waits for other agents' offers.
@@ -204,10 +202,4 @@ function claimantAmong(
     isKept &&
     waiting.find((it) => it.revision !== replicas.definition.revision && !hasLostRoom(it));
   return waiting.find(({ revision }) => revision === proven?.revision) ?? (old || waiting[0]);
-}
-
-/** An update preempts for a few instances, and then goes on in the room of the old ones. */
-function mostReclaimedFor({ target: { count, rollout }, active, isUpdating }: Replicas): number {
-  const missing = count - active.filter(({ launch }) => launch).length;
-  return isUpdating ? Math.max(rollout?.canaries ?? quarterOf(count), missing) : Infinity;
 }

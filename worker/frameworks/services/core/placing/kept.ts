@@ -53,12 +53,16 @@ export function noteEnd(turn: Turn, status: mesos.TaskStatus): void {
   const forMs = isLost ? KEPT_MAX_MS : KEPT_MS;
   const isDrained =
     status.reason === "REASON_AGENT_DRAINING" || state.index.closuresOfAgent.has(agent_id.value);
-  const where = {
-    role: spec.role,
-    agentId: agent_id.value,
-    isLost: isLost || isDrained || target.kept?.isLost,
-  };
+  const had = isLost || isDrained ? launchedCount(state, serviceId) : 0;
+  const hadCount = Math.max(had, target.kept?.hadCount ?? 0) || undefined;
+  const where = { role: spec.role, agentId: agent_id.value, hadCount };
   if (!spec.rimrock.step) keepFrom(turn, serviceId, where, forMs);
+}
+
+function launchedCount(state: State, serviceId: string): number {
+  return instancesOfService(state, serviceId).filter(
+    ({ goal, launch, lostSinceMs }) => goal === "RUNNING" && launch && lostSinceMs === undefined,
+  ).length;
 }
 
 export function withUnprotected(
@@ -101,7 +105,7 @@ export function noteInvitation(
 function keepFrom(
   turn: Turn,
   id: string,
-  where: Pick<Kept, "role" | "agentId" | "isLost">,
+  where: Pick<Kept, "role" | "agentId" | "hadCount">,
   forMs: number,
 ): void {
   const { state, nowMs, dirty } = turn;

@@ -421,7 +421,6 @@ function launch(
     ...instance,
     incarnation,
     launch: { ...staged, lender: lenderOn(state, placement.site.agentId) },
-    keepsRoomMs: undefined,
     retryMs: undefined,
     deferredUntilMs: undefined,
   });
