@@ -117,3 +117,5 @@ export const FLEETS_METRIC = "rimrock/fleets/count";
 export const FLEETS_NOTICE = "rimrock/fleets";
 /** Whether fleets exist, and if so, whether any agent of the cluster is on. */
 export type FleetsNotice = "NONE" | "ALL_OFF" | "SOME_ON";
+/** Likewise, to the services. Its data is the longest `startSeconds` of all fleets. */
+export const FLEET_START_NOTICE = "rimrock/fleet-start";

@@ -4,7 +4,7 @@
  */
 
 import { RIGHTS_NOTICE } from "../../protocol/claim-limits.ts";
-import { FLEETS_NOTICE, type FleetsNotice } from "../../protocol/fleets.ts";
+import { FLEET_START_NOTICE, FLEETS_NOTICE, type FleetsNotice } from "../../protocol/fleets.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { decodeUtf8 } from "../../protocol/wire/utf8.ts";
 import { type Answer, OfferPool } from "../../sdk/placement/offer-pool.ts";
@@ -32,6 +32,7 @@ interface SessionRow extends Row {
   readonly homeRegion?: string | undefined;
   readonly isReconciling: boolean;
   readonly fleets?: Exclude<FleetsNotice, "NONE"> | undefined;
+  readonly fleetStartSeconds?: number | undefined;
 }
 
 /** The batch of offers that is being answered. */
@@ -61,12 +62,14 @@ export class Session {
   #frameworkId: string | undefined;
   #homeRegion: string | undefined;
   #fleets: FleetsNotice;
+  #fleetStartSeconds: number | undefined;
 
   constructor(tables: Tables, principal: string) {
     this.#principal = principal;
     this.#rows = tables.open<SessionRow>(KEY, () => KEY);
     this.#homeRegion = this.#rows.get(KEY)?.homeRegion;
     this.#fleets = this.#rows.get(KEY)?.fleets ?? "NONE";
+    this.#fleetStartSeconds = this.#rows.get(KEY)?.fleetStartSeconds;
     this.claims = new Claims(tables);
   }
 
@@ -88,6 +91,11 @@ export class Session {
     return this.#fleets !== "NONE";
   }
 
+  /** How long a machine of the slowest fleet may take to join. */
+  get fleetStartSeconds(): number {
+    return this.hasFleets ? (this.#fleetStartSeconds ?? 0) : 0;
+  }
+
   /** Only during `answer`. */
   get batch(): OpenBatch {
     return defined(this.#current, "offers are being answered");
@@ -107,6 +115,8 @@ export class Session {
     if (heard.type === "UPDATE") this.ledger.update(heard.status);
     else if (heard.type === "RESCIND") this.#batches.rescind(heard.offer_id.value);
     else if (heard.type === "MESSAGE" && isNotice(heard, RIGHTS_NOTICE)) this.claims.repeat();
+    else if (heard.type === "MESSAGE" && isNotice(heard, FLEET_START_NOTICE))
+      this.#fleetStartSeconds = Number(decodeUtf8(heard.data));
     else if (heard.type === "MESSAGE") this.#fleets = fleetsIn(heard) ?? this.#fleets;
     else if (heard.type === "SUBSCRIBED") {
       // A notice follows if there are any.
@@ -197,12 +207,16 @@ export class Session {
       seq: 0,
       homeRegion: this.#homeRegion,
       isReconciling: !this.ledger.isReconciled,
-      ...(this.#fleets !== "NONE" && { fleets: this.#fleets }),
+      ...(this.#fleets !== "NONE" && {
+        fleets: this.#fleets,
+        fleetStartSeconds: this.#fleetStartSeconds,
+      }),
     };
     const stored = this.#rows.get(KEY);
     const isStored =
       stored?.isReconciling === row.isReconciling &&
       stored.homeRegion === row.homeRegion &&
+      stored.fleetStartSeconds === row.fleetStartSeconds &&
       stored.fleets === row.fleets;
     if (!isStored) this.#rows.put(row);
   }

@@ -6,6 +6,11 @@ import type { NetworkOptions } from "./network-options.ts";
 export interface RimrockOptions extends NetworkOptions {
   /** A deployment that has not succeeded after this long fails; 0 means never. Default: 600. */
   readonly deadlineSeconds: number;
+  /**
+   * Declared waits, such as a health check's grace period, extend the default deadline. Any other
+   * deadline is exact. Default: true, unless the definition sets `deadlineSeconds`.
+   */
+  readonly autoDeadline?: boolean | undefined;
   /** A failed deployment rolls back to the previous version. Default: true. */
   readonly rollBack: boolean;
   /**

@@ -14,6 +14,7 @@ import { isInProject } from "../model/project.ts";
 import { gaugeTimesOf, setGauges } from "./autoscaling/gauges.ts";
 import { poolTimesOf, steerPool } from "./autoscaling/pool.ts";
 import { backupTimesOf, scheduleBackups } from "./backups/schedule.ts";
+import { allowedMsOf } from "./deploying/allowed-time.ts";
 import { whyHopeless } from "./deploying/conditions.ts";
 import { hasPassed } from "./deploying/deadlines.ts";
 import {
@@ -46,7 +47,7 @@ import { gatheringEndMs, wantOf } from "./placing/want.ts";
 import { problemTimesOf, reviewProblem } from "./problems.ts";
 import { staysInPlace } from "./rows/bounds.ts";
 import { isCompleted, isDone, isWaiting } from "./rows/instance-facts.ts";
-import type { InstanceRow, Rollout } from "./rows.ts";
+import type { DeploymentRow, InstanceRow, Rollout } from "./rows.ts";
 import { definitionAt, isInformed, lockOf, ownedOf, rowsOf } from "./selectors.ts";
 import type { State } from "./state.ts";
 import { announce, notify, type Turn, wakeGroup } from "./turn.ts";
@@ -117,7 +118,7 @@ function updateOld(turn: Turn, replicas: Replicas): void {
 }
 
 function judgeRollout(turn: Turn, replicas: Replicas): void {
-  const { state, nowMs } = turn;
+  const { state } = turn;
   const { target, definition } = replicas;
   const { id, rollout } = target;
   if (rollout === undefined) return;
@@ -156,15 +157,34 @@ function judgeRollout(turn: Turn, replicas: Replicas): void {
       `The update of ${id} is paused with ${canaries} ready. To continue, run: rimrock service promote ${id}`,
     );
   } else if (hasPassed(state, rollout.deadlineMs)) {
-    const span = formatSpan(definition.spec.rimrock.deadlineSeconds * 1_000);
-    const goal =
-      definition.spec.rimrock.step || isRequiredTo(state, id, "completed")
-        ? `complete within ${span}; to allow more time, raise rimrock.deadlineSeconds`
-        : `become healthy within ${span}`;
-    const reason = `${id} did not ${goal}. ${whyUnfinished(state, id, nowMs)}`;
-    failDeployment(turn, deployment, { culprit: definition, reason });
+    judgeDeadline(turn, replicas, rollout, deployment);
   } else return;
   turn.dirty.add(id);
+}
+
+function judgeDeadline(
+  turn: Turn,
+  { target, definition }: Replicas,
+  rollout: Rollout,
+  deployment: DeploymentRow,
+): void {
+  const { state, nowMs } = turn;
+  const { id } = target;
+  const { spec } = (target.awaits && state.services.get(id)) || definition;
+  const allowedMs = allowedMsOf(state, spec, target);
+  const deadlineMs = rollout.startedMs + allowedMs;
+  // The master may have reported its fleets only after the start.
+  if (!hasPassed(state, deadlineMs)) {
+    state.targets.put({ ...target, rollout: { ...rollout, deadlineMs } });
+    return;
+  }
+  const span = formatSpan(allowedMs);
+  const goal =
+    spec.rimrock.step || isRequiredTo(state, id, "completed")
+      ? `complete within ${span}; to allow more time, raise rimrock.deadlineSeconds`
+      : `become healthy within ${span}`;
+  const reason = `${id} did not ${goal}. ${whyUnfinished(state, id, nowMs)}`;
+  failDeployment(turn, deployment, { culprit: definition, reason });
 }
 
 function judgeRecovery(turn: Turn, replicas: Replicas): void {

@@ -28,7 +28,7 @@ const MARATHON_OPTIONS: RimrockOptions = {
   everyAgent: false,
 };
 
-const SAFE_OPTIONS: RimrockOptions = {
+export const SAFE_OPTIONS: RimrockOptions = {
   ...MARATHON_OPTIONS,
   deadlineSeconds: 600,
   drainSeconds: 2,

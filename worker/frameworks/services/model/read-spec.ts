@@ -32,8 +32,8 @@ import {
 import { absoluteId, parentOf } from "./ids.ts";
 import { type AppUpdate, withoutOldFields } from "./old-fields.ts";
 import { podSchema } from "./pod-schema.ts";
+import { withRecordedDefaults } from "./recorded-defaults.ts";
 import type { Reading } from "./tree.ts";
-import { withDefaultWhenFull } from "./when-full.ts";
 
 /** MERGE keeps the stored value of each field that is not given. */
 export type UpdateMode = "REPLACE" | "MERGE";
@@ -110,11 +110,9 @@ export function readApp(
     rimrock,
   });
   const drained = withDefaultDrain(read, update.rimrock, reading);
-  const given = {
-    whenFull: update.rimrock?.whenFull,
-    hasStrategy: Boolean(update.upgradeStrategy),
-  };
-  return ok(base && !given.hasStrategy ? drained : withDefaultWhenFull(drained, given, reading));
+  const hasStrategy = Boolean(update.upgradeStrategy);
+  const given = { ...update.rimrock, hasStrategy, isMerge: base !== undefined };
+  return ok(withRecordedDefaults(drained, given, reading));
 }
 
 type Networking = Pick<App, "networks" | "container" | "portDefinitions" | "requirePorts">;
@@ -220,8 +218,8 @@ export function readPod(id: string, document: unknown, reading: Reading): Result
     rimrock,
   };
   const drained = withDefaultDrain(read, pod.rimrock, reading);
-  const given = { whenFull: pod.rimrock?.whenFull, hasStrategy: Boolean(scheduling.upgrade) };
-  return checked(withDefaultWhenFull(drained, given, reading), [
+  const given = { ...pod.rimrock, hasStrategy: Boolean(scheduling.upgrade), isMerge: false };
+  return checked(withRecordedDefaults(drained, given, reading), [
     ...eachBelow("/containers", pod.containers, ({ files = [], volumeMounts }) =>
       fileProblems(
         files,

@@ -129,6 +129,7 @@ const checkRules = fields({
 
 export const rimrock = fields({
   deadlineSeconds: v.optional(duration(amount(0))),
+  autoDeadline: v.optional(flag),
   rollBack: v.optional(flag),
   canaries: v.optional(instances),
   drainSeconds: v.optional(duration(amount(0))),

@@ -6,6 +6,7 @@ import { isSameJson } from "../../../std/plain-json.ts";
 import { TO_TEXT, toShortFields } from "../../task/short-form.ts";
 import { type Document, shorten } from "../../task/shorten.ts";
 import { readApp, readPod } from "./read-spec.ts";
+import { recordsNothing, withRecorded } from "./recorded-defaults.ts";
 import { isAssignable, servicePortsOf, withNumbers, withServicePorts } from "./service-ports.ts";
 import type { Reading, Tree } from "./tree.ts";
 
@@ -19,13 +20,18 @@ const EMPTY_TREE: Tree = {
 /** Some defaults come from what is stored, so the file must mean the same on a new cluster too. */
 export function shortFile(stored: RunSpec, reading: Reading): Document {
   const spec = isPod(stored) ? stored : withoutAssignedPorts(stored, reading);
-  const { id, ...long } = spec;
+  const { id, rimrock, ...fields } = spec;
+  // Defaults are dropped in order, and that of `whenFull` depends on whether a strategy is left.
+  const long = { ...fields, rimrock };
   const readings = [reading, { dialect: "RIMROCK", tree: EMPTY_TREE, defaultRole: "*" } as const];
   const read = (file: Document): unknown => {
     const results = readings.map((it) =>
       isPod(spec) ? readPod(id, file, it) : readApp(id, file, it, "REPLACE"),
     );
-    return results.every(({ ok }) => ok) ? results : undefined;
+    const specs = results.flatMap((it): RunSpec[] => (it.ok ? [it.value] : []));
+    if (specs.length < results.length) return undefined;
+    // The file must not turn an earlier release's defaults into the user's choice.
+    return recordsNothing(spec) ? specs.map((it) => withRecorded(it, {})) : specs;
   };
   const toShort = isPod(spec) ? [] : toShortFields(spec);
   const toText = isPod(spec) ? [] : TO_TEXT;

@@ -3,10 +3,8 @@
 import type { RimrockOptions } from "../../../protocol/services/policies.ts";
 import { type RunSpec, schedulingOf } from "../../../protocol/services/run-spec.ts";
 import { type Needs, totalScalars } from "../../../sdk/placement/needs.ts";
-import { isSameJson, withoutUndefined } from "../../../std/plain-json.ts";
-import { changeKind } from "./difference.ts";
+import { isSameJson } from "../../../std/plain-json.ts";
 import { needsOf } from "./needs.ts";
-import type { Reading } from "./tree.ts";
 
 type WhenFull = NonNullable<RimrockOptions["whenFull"]>;
 
@@ -57,36 +55,7 @@ export function fitsRoomOf(spec: RunSpec, old: RunSpec): boolean {
   );
 }
 
-interface Sent {
-  readonly whenFull: WhenFull | undefined;
-  readonly hasStrategy: boolean;
-}
-
-/** Records whether a strategy of 1 and 1 is the default or the user's choice. */
-export function withDefaultWhenFull<Spec extends RunSpec>(
-  spec: Spec,
-  { whenFull, hasStrategy }: Sent,
-  { dialect, tree }: Reading,
-): Spec {
-  const stored = tree.spec(spec.id);
-  const set = (value: WhenFull | undefined): Spec => ({
-    ...spec,
-    rimrock: withoutUndefined({ ...spec.rimrock, whenFull: value }),
-  });
-  if (whenFull !== undefined) return spec;
-  // Marathon's clients send the stored strategy back, and cannot see the option.
-  if (dialect !== "RIMROCK") {
-    const isSame = !stored || isSameJson(schedulingOf(spec).upgrade, schedulingOf(stored).upgrade);
-    return isSame ? spec : set(undefined);
-  }
-  if (!startsFirst(spec)) return set(undefined);
-  // Applying an unchanged file after an upgrade must not make a new version.
-  const isOfEarlierRelease = stored && stored.rimrock.whenFull === undefined;
-  if (isOfEarlierRelease && ["NONE", "SCALE"].includes(changeKind(stored, spec))) return spec;
-  return set(hasStrategy ? "wait" : "stop-first");
-}
-
-function startsFirst(spec: RunSpec): boolean {
+export function startsFirst(spec: RunSpec): boolean {
   const { minimumHealthCapacity, maximumOverCapacity } = schedulingOf(spec).upgrade;
   return minimumHealthCapacity === 1 && maximumOverCapacity === 1;
 }

@@ -66,7 +66,9 @@ function postponeDeadlines(turn: Turn, byMs: number): void {
     const { id, version, rollout } = target;
     if (rollout?.deadlineMs === undefined) continue;
     // The deployment may have begun during the outage.
-    const latestMs = deadlineOf(turn, definitionAt(state, id, version)) ?? Infinity;
+    const definition =
+      (target.awaits && state.services.get(id)) || definitionAt(state, id, version);
+    const latestMs = deadlineOf(turn, definition, target) ?? Infinity;
     const deadlineMs = Math.min(rollout.deadlineMs + byMs, latestMs);
     // Nor does the outage count as a wait for room.
     const stall = rollout.stall?.state === "WAITING" ? undefined : rollout.stall;

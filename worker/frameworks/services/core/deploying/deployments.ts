@@ -24,6 +24,7 @@ import {
 import { announce, notify, type Turn } from "../turn.ts";
 import { killOrphanedTasks } from "../volume-store/orphaned-tasks.ts";
 import { destroyCopy } from "../volume-store/transitions.ts";
+import { allowedMsOf } from "./allowed-time.ts";
 import { awaitedServices, keepsOrder, unmetDependency } from "./awaited.ts";
 import { recordDeployment } from "./history.ts";
 import { isUpdatedWriter } from "./newer-data.ts";
@@ -131,9 +132,13 @@ export function endDeployment(
   }
 }
 
-export function deadlineOf({ nowMs }: Turn, { spec }: Definition): number | undefined {
-  const { deadlineSeconds } = spec.rimrock;
-  return deadlineSeconds > 0 ? nowMs + Math.ceil(deadlineSeconds * 1_000) : undefined;
+export function deadlineOf(
+  { state, nowMs }: Turn,
+  { spec }: Definition,
+  target?: Pick<TargetRow, "awaits">,
+): number | undefined {
+  const allowedMs = allowedMsOf(state, spec, target);
+  return allowedMs > 0 ? nowMs + allowedMs : undefined;
 }
 
 function beginStep(turn: Turn, before: DeploymentRow, step: number): void {
@@ -176,7 +181,7 @@ export function beginAction(turn: Turn, deployment: Deployment, action: Action):
   const target = (keepsOrder(state, deployment, action) ? aimedInOrder : aimedAt)(turn, service);
   if (target.awaits) {
     // The action begins again when the dependency is ready.
-    const deadlineMs = deadlineOf(turn, service);
+    const deadlineMs = deadlineOf(turn, service, target);
     state.targets.put({ ...target, rollout: { ...rollout, action: "SCALE", deadlineMs } });
     return;
   }
