@@ -63,6 +63,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 1708, bug: "after an import, a service started on an incomplete copy" },
   ],
   "test/simulator/mixed/mixed.slow.test.ts": [
+    { seed: 150392, bug: "the judge counted a lender and its borrower as two instances" },
     { seed: 135553, bug: "the judge expected a closed machine to take work without claims" },
     { seed: 135587, bug: "an update of a service that was down hid it from status" },
     { seed: 135843, bug: "why found no problem in the last seconds of a series of crashes" },

@@ -18,7 +18,7 @@ export const KEPT_MS = 900_000;
 
 /** The executor ID of the MESSAGE that asks a built-in framework to repeat its REQUEST. */
 export const RIGHTS_NOTICE = "rimrock/rights";
-/** Of the MESSAGE that tasks are being preempted for a service. Its data is a `PreemptionNotice`. */
+/** Of the MESSAGE that tasks are preempted for a service. Its data is a `PreemptionNotice`. */
 export const PREEMPTION_NOTICE = "rimrock/preemption";
 
 export interface PreemptionNotice {

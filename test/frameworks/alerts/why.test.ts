@@ -126,7 +126,7 @@ test("the alert of a failed deployment ends once its version runs after all", as
   await cluster.advance("1min");
   expect(await ofDeployment()).toEqual(["service.failed", "service.failure_resolved"]);
   // After a rollback, the new version still needs a fix.
-  await cluster.apply({ ...api, rimrock, cpus: 4 });
+  await cluster.apply({ ...api, rimrock: { ...rimrock, whenFull: "wait" }, cpus: 4 });
   await cluster.advance("2min");
   expect((await ofDeployment()).slice(2)).toEqual(["service.failed"]);
 });

@@ -1,7 +1,6 @@
-/** The judges of default updates, after "Updates on a full cluster" in `docs/reference/sharing.md`. */
+/** The judges of updates, after "Updates on a full cluster" in `docs/reference/sharing.md`. */
 import { sum, unique } from "../../core/fair-shares/stories/story.ts";
 import { amountOf, Moment, type Placed } from "./moment.ts";
-import type { Moments } from "./progress.ts";
 import { GLITCHES, VERSIONS, type Work } from "./scenario.ts";
 
 /** For the waits before a loan and before stopping first, a migration, and a restart. */
@@ -26,8 +25,13 @@ export function borrowedIn(now: Moment, tasks: readonly Placed[]): number {
   );
 }
 
+export function borrowersOf(now: Moment, work: Work): number {
+  const on = ({ name }) => now.tasksOf(work).filter((it) => it.machine === name);
+  return Math.round(sum(now.machines, (it) => borrowedIn(now, on(it))) / work.cpus);
+}
+
 /** An update finishes, and keeps all instances healthy, or three quarters if it cannot borrow. */
-export function* judgeUpdates(moments: Moments) {
+export function* judgeUpdates(moments: readonly Moment[]) {
   const last = moments.at(-1);
   for (const { type, name, at, lasts } of [...last.all("update"), ...last.all("brokenUpdate")]) {
     const before = new Moment(last.history, at - 0.001);

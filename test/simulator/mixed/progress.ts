@@ -3,6 +3,7 @@
  * doubt they excuse a wait.
  */
 import { sum, unique } from "../../core/fair-shares/stories/story.ts";
+import { borrowersOf } from "./deploys.ts";
 import { amountOf, Moment, type Placed, RECOVERY_SECONDS, slotsFor, unitOf } from "./moment.ts";
 import {
   ENDLESS,
@@ -100,7 +101,8 @@ export function* judgeServices(moments: Moments) {
       if (after.all("reboot").some(isOver)) continue;
       const scales = after.all("scale", work).filter((it) => it.at >= since);
       const had = Math.min(
-        before.tasksOf(work).length,
+        // An instance and the successor that borrows its CPUs have room for one.
+        before.tasksOf(work).length - borrowersOf(before, work),
         // An instance on such an agent and its replacement count as one.
         Math.max(
           new Moment(history, since - 0.001).tasksOf(work).length,

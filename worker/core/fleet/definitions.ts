@@ -82,7 +82,6 @@ function specProblem({ tables, index }: MasterState, spec: FleetSpec): string | 
 export function defineFleets(turn: Turn, specs: readonly FleetSpec[]): void {
   const { state, nowMs } = turn;
   const { tables } = state;
-  const hadNone = tables.fleet.size === 0;
   const changed = specs.filter((spec) => !isSameJson(tables.fleet.get(spec.name)?.spec, spec));
   for (const [position, spec] of specs.entries()) {
     const { name } = spec;
@@ -103,7 +102,7 @@ export function defineFleets(turn: Turn, specs: readonly FleetSpec[]): void {
     appendAudit(turn, { call: "SYNC_FLEETS", changes: [{ ...change, ...(after && { after }) }] });
   }
   if (changed.length > 0) defineMachines(turn, changed);
-  if (hadNone && specs.length > 0) reportFleets(turn);
+  if (changed.length > 0) reportFleets(turn);
 }
 
 /** All removals come first, because a machine may move to another fleet. */

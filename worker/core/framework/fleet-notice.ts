@@ -4,7 +4,12 @@
  */
 
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
-import { FLEETS_NOTICE, type FleetsNotice } from "../../protocol/fleets.ts";
+import {
+  FLEET_DEFAULTS,
+  FLEET_START_NOTICE,
+  FLEETS_NOTICE,
+  type FleetsNotice,
+} from "../../protocol/fleets.ts";
 import { encodeUtf8 } from "../../protocol/wire/utf8.ts";
 import { isRegistered } from "../facts/agent.ts";
 import { isDrainedByFleet } from "../facts/fleet.ts";
@@ -13,7 +18,7 @@ import type { MasterState } from "../state/state.ts";
 import { sendEvent, type Turn } from "../state/turn.ts";
 import { sendPeopleTerms } from "./built-in.ts";
 
-/** Call this after the first fleet was added, and after the last one was removed. */
+/** Call this after a fleet was added or changed, and after the last one was removed. */
 export function reportFleets(turn: Turn): void {
   for (const framework of turn.state.tables.framework.values()) reportFleetsTo(turn, framework);
 }
@@ -24,8 +29,17 @@ export function reportFleetsTo(turn: Turn, framework: FrameworkRow): void {
   if (builtIn === undefined) return;
   // The limits must be known before the first demand, which they reduce.
   if (builtIn === "runs") sendPeopleTerms(turn, framework);
-  const data = encodeUtf8(JSON.stringify(noticeOf(turn.state)));
-  const message = { agent_id: { value: "" }, executor_id: { value: FLEETS_NOTICE }, data };
+  const starts = turn.state.tables.fleet
+    .rows()
+    .map(({ spec }) => spec.startSeconds ?? FLEET_DEFAULTS.startSeconds);
+  if (builtIn === "services")
+    sendNotice(turn, framework, FLEET_START_NOTICE, Math.max(0, ...starts));
+  sendNotice(turn, framework, FLEETS_NOTICE, noticeOf(turn.state));
+}
+
+function sendNotice(turn: Turn, framework: FrameworkRow, name: string, notice: unknown): void {
+  const data = encodeUtf8(JSON.stringify(notice));
+  const message = { agent_id: { value: "" }, executor_id: { value: name }, data };
   sendEvent(turn, framework, { type: "MESSAGE", message });
 }
 

@@ -116,10 +116,10 @@ async function runOneOff(
 
 /** Returns a function that polls the task until `found` gives a result. */
 function watchOf({ operator }: CommandContext, name: string, claimId?: string) {
-  const { records, clock } = operator;
+  const { records, allocation, clock } = operator;
   // The task waits longer if other tasks are being preempted for it.
   const isWaiting = async (): Promise<boolean> =>
-    claimId !== undefined && (await operator.claims({ id: claimId })).claims.length > 0;
+    claimId !== undefined && (await allocation.claims({ id: claimId })).claims.length > 0;
   return async <T>(
     found: (task: TaskRecord) => Promise<T | undefined>,
     signal = new AbortController().signal,

@@ -210,10 +210,3 @@ export function keptRoomTakers(replicas: Replicas): readonly InstanceRow[] {
   const [placeable, restarting] = [placeableOf(replicas, replicas.nowMs), restartingOf(replicas)];
   return restarting.length > 0 ? placeable.filter((it) => restarting.includes(it)) : placeable;
 }
-
-/** The task whose CPUs the batch's offer of this agent lends. */
-export function lenderOn({ session }: State, agentId: string): string | undefined {
-  const offers = session.batch.isKept ? session.batch.offers : [];
-  return offers.find((it) => it.agent_id.value === agentId && it.rimrock_terms?.lender)
-    ?.rimrock_terms?.lender;
-}

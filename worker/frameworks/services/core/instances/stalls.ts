@@ -149,7 +149,7 @@ export function reclaimedCount(state: State, replicas: Replicas, instance: Insta
   );
 }
 
-/** A one-off task waits for its victims. So does a rollout, for up to half of its remaining time. */
+/** A one-off task waits for its victims. So does a rollout, for up to half its remaining time. */
 export function hearPreemption({ state, dirty, nowMs }: Turn, data: Uint8Array): void {
   const text = defined(decodeUtf8(data), "the master sends UTF-8");
   const { claimId, endsMs }: PreemptionNotice = JSON.parse(text);

@@ -25,7 +25,7 @@ import { restartPolicyOf } from "../facts/offline-mode.ts";
 import { agentsOf, obstacleOf, spreads, unroutedObstacle } from "../facts/reach.ts";
 import { siblingsOf } from "../facts/shared-volumes.ts";
 import { failedLaunches } from "../instances/backoff.ts";
-import { keptRoomTakers, lenderOn, lendersFor } from "../instances/loans.ts";
+import { keptRoomTakers, lendersFor } from "../instances/loans.ts";
 import { memberSites, memberStart, replacedIp } from "../instances/sets.ts";
 import { dropUnreserved, putInstance, stagedLaunch } from "../lifecycle/instances.ts";
 import {
@@ -39,6 +39,7 @@ import { isMovable, reserves, staysInPlace } from "../rows/bounds.ts";
 import { withVerdicts } from "../rows/offer-record.ts";
 import type { Definition, InstanceRow } from "../rows.ts";
 import { agentOf, definitionAt, lockOf, ownedOf } from "../selectors.ts";
+import type { State } from "../state.ts";
 import { notify, notifyOfAllTasks, type Turn } from "../turn.ts";
 import {
   inheritReservation,
@@ -426,4 +427,11 @@ function launch(
   });
   notifyOfAllTasks(turn, launched);
   noteReuse(turn, launched, spec);
+}
+
+/** The task whose CPUs the batch's offer of this agent lends. */
+function lenderOn({ session }: State, agentId: string): string | undefined {
+  const offers = session.batch.isKept ? session.batch.offers : [];
+  return offers.find((it) => it.agent_id.value === agentId && it.rimrock_terms?.lender)
+    ?.rimrock_terms?.lender;
 }
