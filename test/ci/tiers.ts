@@ -155,6 +155,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "worker/sdk/agent-operations/",
     "test/compose/program.slow.test.ts",
   ],
+  "compose/full-cluster": ["agent/compose/", "worker/core/claim/", "worker/frameworks/services/"],
   "compose/production": ["agent/private-network/", "worker/frameworks/services/", "test/compose/"],
   "compose/production-guide": [
     "docs/guides/production.md",

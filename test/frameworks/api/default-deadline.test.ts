@@ -42,6 +42,7 @@ test.each([
   ["8 instances at once", 40, { ...SLOW, instances: 8, rimrock: { whenFull: "wait" } }],
   ["8 instances one by one", 250, { ...SLOW, instances: 8, ...ONE_BY_ONE }],
   ["an instance per agent", 70, { ...SLOW, rimrock: { everyAgent: true } }],
+  ["endless waits", 525_600, { taskKillGracePeriodSeconds: 2_000_000_000 }],
   ["a deadline in the file", 10, { ...SLOW, rimrock: { deadlineSeconds: 600 } }],
   ["a step, which may borrow,", 60, { rimrock: { before: "migrate", drainSeconds: 7_200 } }],
 ])("an update with %s has %i min", async (_, minutes, fields) => {
@@ -92,8 +93,20 @@ test.each([SLOW, { rimrock: { deadlineSeconds: 1_200 } }])(
     await deploy({ id: "shop", apps: [db, after("api", "db"), after("web", "api")] }, "1min");
     cluster.master.restart("1min");
     await cluster.advance("2min");
+    const { deployments } = await cluster.wait(cluster.operator.services.deployments());
+    const leftMs = Date.parse(deployments[0].deadline) - cluster.connection.clock.now();
+    expect(leftMs).toBeGreaterThan(15 * 60_000);
     await cluster.advance("13min");
     expect(running()).toEqual(["slow", "api", "web"]);
     expect(await cluster.cli("service show shop/web")).not.toContain("did not");
   },
 );
+
+test("a Compose migration, which may borrow, has at most an hour", async () => {
+  const { deploy, minutesLeft } = open();
+  const once = { ...WEB, name: "once", command: "migrate", taskKillGracePeriodSeconds: 7_200 };
+  const rimrock = { dependsOn: { once: { condition: "completed" } } };
+  const web = { ...WEB, command: "v1", dependencies: ["once"], rimrock };
+  await deploy({ id: "shop", apps: [{ ...once, rimrock: { restart: "no" } }, web] });
+  expect(await minutesLeft()).toBe(60);
+});
