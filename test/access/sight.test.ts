@@ -65,6 +65,18 @@ test("why and what-if explain a lack without naming its holder", async () => {
   ).toBe(403);
 });
 
+test("a forecast for services takes only valid claims in the caller's roles", async () => {
+  const lab = await Lab.start();
+  const as = await lab.token("framework", "other", ["other"]);
+  const statusOf = (fields: object, length = 1) => {
+    const claim = { id: "plan", role: "other", resources: { cpus: 1 }, ...fields };
+    return lab.site.status("/what-if", { as, body: { services: Array(length).fill({ claim }) } });
+  };
+  expect([await statusOf({}), await statusOf({ role: ROLE })]).toEqual([200, 403]);
+  for (const wrong of [{ role: "other//" }, { count: 0 }]) expect(await statusOf(wrong)).toBe(400);
+  expect(await statusOf({}, 101)).toBe(400);
+});
+
 test("an event stream omits hidden events, and shows a new agent without hidden reservations", async () => {
   const lab = await Lab.start();
   const as = await lab.token("framework", "other", ["other"]);

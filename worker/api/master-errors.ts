@@ -293,6 +293,7 @@ export const questionErrors = withStatus(400, {
 type TrialPart = "agents" | "tasks" | "changes" | "rows" | "offers";
 
 export const trialErrors = withStatus(400, {
+  TRIAL_CLAIM_INVALID: ({ problem }: { problem: string }) => `A claim in 'services' ${problem}.`,
   TRIAL_TOO_LARGE: ({ what, count, most }: { what: TrialPart; count: number; most: number }) => {
     const aboutCluster: { [P in TrialPart]?: string } = {
       rows:

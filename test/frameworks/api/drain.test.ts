@@ -150,7 +150,7 @@ test("--plan says what happens to each service and task, and changes nothing", a
         /^\/db 1 stop The instance is pinned to this agent by its volume, so it is stopped until the agent is reactivated. Ready instances on other agents: 0. To continue on another agent with the current data, run "rimrock volume move \w+\/data --agent auto".$/,
       ),
       "/single 1 restart The service must not run two instances at once, so it is down until it has restarted on another agent.",
-      "/unique 1 move The other agents have capacity for 0 of 1 instance. To make room, add an agent, or let services preempt batch work (rimrock role preemptible --help). Instances that have not moved are stopped at the drain deadline.",
+      "/unique 1 move The other agents have capacity for 0 of 1 instance. To make room, add an agent that the service can use. Instances that have not moved are stopped at the drain deadline.",
       "/web 2 move Replacements start on other agents before these instances stop.",
       "",
       "TASK FRAMEWORK ACTION",

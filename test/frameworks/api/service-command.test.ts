@@ -67,7 +67,7 @@ describe("a plan", () => {
     expect((await services.list()).count).toBe(0);
     const exact = app("web", { cpus: 8, role: "other", constraints: [["rack", "IS", "2.5"]] });
     expect(await deploy(exact, "--wait")).toMatchObject({ code: 0 });
-    expect((await deploy({ ...exact, cmd: "new" }, "--plan")).out).toContain("update would stall");
+    expect((await deploy({ ...exact, cmd: "new" }, "--plan")).out).toContain("borrow the CPUs");
     expect((await deploy(app("more"), "--plan")).out).toContain("may stay pending");
     expect((await deploy({ ...exact, constraints: [["rack", "IS", "3"]] }, "--plan")).code).toBe(1);
   });
@@ -81,7 +81,11 @@ describe("a plan", () => {
     expect(await planOf([web, more])).toMatch(/^[^:]*\/more[^:]*may stay pending: .*role 'team'/);
     await deploy(web);
     expect(await planOf(more)).toContain("CPU quota in role 'team': needs 1, none is left");
-    expect(await planOf({ ...web, cmd: "new" })).toMatch(/update would stall.*role 'team'/);
+    expect(await planOf({ ...web, cmd: "new" })).toContain("keeping at least 1 running");
+    const rimrock = { whenFull: "borrow" };
+    expect(await planOf({ ...web, cmd: "new", rimrock })).toMatch(
+      /update would stall.*role 'team'/,
+    );
     const upgradeStrategy = { minimumHealthCapacity: 0.5, maximumOverCapacity: 0 };
     expect(await planOf({ ...web, cmd: "new", upgradeStrategy })).not.toContain("wait");
   });

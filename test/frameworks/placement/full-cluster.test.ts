@@ -346,8 +346,8 @@ describe("people see", () => {
 
   test.each([
     [
-      "a default update",
-      {},
+      "an update that must start first",
+      { upgradeStrategy: { minimumHealthCapacity: 1 } },
       { command: "v2" },
       /would stall.*old instances keep running.*add an agent/s,
     ],

@@ -175,6 +175,25 @@ export class FitCheck {
     return this.#capacity(free, { needs, instances, ...wish });
   }
 
+  /** Whether the instances fit if each may borrow one of the amounts of CPUs on its agent. */
+  fitsWithLoans(
+    needs: Needs,
+    instances: number,
+    { excluded, loans }: Among & { readonly loans: ReadonlyMap<string, readonly number[]> },
+  ): boolean {
+    const usable = [...this.#active.values()].filter(({ machine }) => !excluded?.has(machine.id));
+    const agents = usable.map(({ machine, free }) => {
+      const largest = (loans.get(machine.id) ?? []).toSorted((a, b) => b - a).slice(0, instances);
+      return withRoom(machine, plus(free, { cpus: largest.reduce((a, b) => a + b, 0) }));
+    });
+    return loans.size > 0 && this.#capacity(agents, { needs, instances }).sentence === undefined;
+  }
+
+  /** How many of the instances these machines would take beside `peers`, with nothing else. */
+  countOnEmpty(machines: readonly Machine[], wish: Parameters<typeof capacityFor>[1]): number {
+    return this.#capacity(machines.map(emptied), wish).sites.length;
+  }
+
   /** Whether one instance would fit now on that agent, or else on any. */
   hasRoom(needs: Needs, agentId?: string): boolean {
     const agents = agentId ? [this.#active.get(agentId) ?? []].flat() : [...this.#active.values()];

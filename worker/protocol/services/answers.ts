@@ -315,7 +315,7 @@ export interface PlannedService {
 export interface Misfit {
   /** True if it could not start even on empty agents. Otherwise it waits for room. */
   readonly impossible: boolean;
-  /** Set if all instances are within a guarantee that its role has lent, and can take back. */
+  /** Set if it gets the room that it lacks by preempting other work. */
   readonly preempts?: boolean | undefined;
   readonly why: string;
 }

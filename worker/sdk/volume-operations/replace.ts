@@ -3,6 +3,7 @@
  * that last step, an error or the death of this process leaves the service with its old volumes.
  */
 
+import { VOLUME_CLAIM_PREFIX } from "../../protocol/claim-limits.ts";
 import { agentLabel } from "../../protocol/ids.ts";
 import type { Volume } from "../../protocol/services/volumes.ts";
 import { sleep } from "../clock.ts";
@@ -13,6 +14,7 @@ import { hostOf } from "./names.ts";
 
 const POLL_MS = 250;
 const CREATE_POLLS = 120;
+const CLAIM_POLLS = 40;
 /** A pause lasts a minute. */
 const RENEW_MS = 10_000;
 const START_POLL_MS = 1_000;
@@ -163,18 +165,31 @@ export async function untilUnused(
   return now;
 }
 
-/** Some may still be in the state `creating`, if their agent has had no room for 30 s. */
+/** Some may still be in the state `creating`, after 30 s without room or a preemption for it. */
 export async function untilCreated(
   context: Context,
   asked: readonly Volume[],
   signal?: AbortSignal,
 ): Promise<readonly Volume[]> {
-  for (let polls = 1; ; polls++) {
+  for (let polls = 1, last = CREATE_POLLS; ; polls++) {
     signal?.throwIfAborted();
     const volumes = await reread(context, asked);
-    if (polls === CREATE_POLLS || volumes.every((it) => it.state !== "creating")) return volumes;
+    if (polls === last || volumes.every((it) => it.state !== "creating")) return volumes;
+    if (polls % CLAIM_POLLS === 0 && (await isPreempting(context, volumes))) {
+      if (last === CREATE_POLLS) context.onProgress?.("Waiting for preempted tasks to stop");
+      last = polls + CREATE_POLLS;
+    }
     await sleep(context.operator.clock, POLL_MS, signal);
   }
+}
+
+async function isPreempting({ operator }: Context, volumes: readonly Volume[]): Promise<boolean> {
+  for (const id of new Set(volumes.map((it) => VOLUME_CLAIM_PREFIX + it.instance_id))) {
+    // An older master has no claims.
+    const found = await operator.allocation.claims({ id }).catch(() => undefined);
+    if (found?.claims.some((it) => it.victim_count > 0)) return true;
+  }
+  return false;
 }
 
 /** Deleting the new volumes also ends the pause. */

@@ -49,7 +49,7 @@ export async function apply(
 export async function fitOf(visit: ServicesVisit, asked: Asked): Promise<Surveyed> {
   const { specs } = asked.change;
   const [fit, routers] = await Promise.all([
-    checkFit(visit, wishesOf(planned(visit, asked)), specs),
+    checkFit(visit, wishesOf(visit.state(), planned(visit, asked), asked), specs),
     readRouters(visit, specs),
   ]);
   return { ...fit, routers };

@@ -12,11 +12,14 @@ import { refuse } from "../../route.ts";
 import { jointNeeds } from "../core/facts/home.ts";
 import type { Definition } from "../core/rows.ts";
 import { instancesOfService, rowsOf } from "../core/selectors.ts";
+import { forecast } from "../fit/forecast.ts";
+import { roomAdvice } from "../fit/room-advice.ts";
 import type { ServicesVisit } from "./asking.ts";
 
 /**
  * The agent of the `replaced` volumes if it is active. Otherwise one that suits all services that
- * mount them, preferably without other members, and with the most free memory.
+ * mount them, preferably without other members, and with the most free memory. If none has room,
+ * one where they may preempt.
  */
 export async function chooseAgent(
   visit: ServicesVisit,
@@ -39,31 +42,44 @@ export async function chooseAgent(
   const needs = jointNeeds({ ...service, spec }, others);
   const free = (agent: ListedAgent, name: string): number =>
     plus(freeOn(agent), agent.yielding)[name] ?? 0;
-  const fits = (agent: ListedAgent): boolean =>
+  const hasRoom = (agent: ListedAgent): boolean =>
+    [...totalScalars(needs)].every(([name, amount]) => free(agent, name) - amount > -0.001);
+  const suits = (agent: ListedAgent): boolean =>
     !lackOf(limitsLacking(agent.lacks ?? [], agent.networks, agent.allowed_capabilities), [
       ...(needs.abilities ?? []),
       "volumes",
     ]) &&
-    [...totalScalars(needs)].every(([name, amount]) => free(agent, name) - amount > -0.001) &&
     (needs.constraints ?? []).every((it) =>
       admits(it, fieldOf({ ...agent, agentId: agent.id }, it.field)),
     );
   const instances = instancesOfService(state, service.id);
   const membersOn = ({ id }: ListedAgent): number =>
     instances.filter(({ site }) => site?.agentId === id).length;
-  const [best] = agents
-    .filter(fits)
+  const suitable = agents
+    .filter(suits)
     .sort(
       (a, b) =>
         membersOn(a) - membersOn(b) ||
         (a.lacks?.length ?? 0) - (b.lacks?.length ?? 0) ||
         free(b, "mem") - free(a, "mem"),
     );
-  return (
-    best?.id ??
-    refuse(
-      409,
-      `There is no ${avoidedId ? "other " : ""}active agent that has room for ${service.id} and meets its constraints. Add one, or choose one with --agent.`,
-    )
+  const best = suitable.find(hasRoom);
+  if (best) return best.id;
+  // A fair share is not enough: the services do not reclaim room when they follow their volumes.
+  const reclaims = false;
+  const demands = [suitable.filter((it) => membersOn(it) === 0), suitable].map((some) => ({
+    ...{ needs, count: 1, reclaims, isBrief: true },
+    agents: some.map(({ id }) => id),
+  }));
+  const [freed] = [...(await forecast(visit, demands)).values()].flatMap((it) => it.agents);
+  if (freed) return freed;
+  const { roles } = await visit.operator.records.read("GET /roles", {});
+  const advice =
+    suitable.length > 0
+      ? `${roomAdvice(roles, { role: spec.role, reclaims })} To wait for room on an agent, choose it with --agent.`
+      : "Add one, or choose one with --agent.";
+  return refuse(
+    409,
+    `There is no ${avoidedId ? "other " : ""}active agent that has room for ${service.id} and meets its constraints. ${advice}`,
   );
 }

@@ -2,6 +2,7 @@
 
 import type { DrainedService, DrainPlan } from "../../../protocol/services/answers.ts";
 import { instancesOf, isResident, type RunSpec } from "../../../protocol/services/run-spec.ts";
+import type { Site } from "../../../sdk/placement/site.ts";
 import { formatCount, formatNumber } from "../../../std/readable.ts";
 import { needsFor } from "../../core/tenants.ts";
 import { FitCheck } from "../../fit/fit.ts";
@@ -17,7 +18,8 @@ import type { InstanceRow } from "../core/rows.ts";
 import { agentOf, findService, rowsOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import { amountsOf, hasFixedPort } from "../fit/fit.ts";
-import { ROOM_ADVICE } from "../fit/room-advice.ts";
+import { type Demand, forecast, type Room } from "../fit/forecast.ts";
+import { AGENT_ADVICE, preemptionText, roomAdvice } from "../fit/room-advice.ts";
 import { needsOf } from "../model/needs.ts";
 import { type Asking, texts } from "./asking.ts";
 
@@ -27,6 +29,19 @@ interface Planning {
   /** The services compete for what is free, in the order of their ids. */
   readonly check: FitCheck;
   readonly drained: ReadonlySet<string | undefined>;
+  /** By service id. */
+  readonly moves: Map<string, Move>;
+}
+
+interface Move {
+  readonly demand: Demand;
+  readonly peers: readonly Site[];
+  /** How many of the instances the other agents can take. */
+  readonly placed: number;
+  /** A message, if its role has no quota for a replacement. */
+  readonly quota: string | undefined;
+  /** Set if it preempts. */
+  readonly noticeMs?: number | undefined;
 }
 
 interface Split {
@@ -39,14 +54,55 @@ export async function drainPlan(asking: Asking<"GET /services/drain-plan">): Pro
   const drained = new Set(required(parametersOf(asking, { agent: texts }).agent, "agent"));
   const check = await FitCheck.read(visit, "all");
   check.release(({ yielding }) => yielding);
-  const [state, nowMs] = [visit.state(), visit.nowMs()];
-  const instanceIds = [...drained].flatMap((id) => [...state.index.instancesOfAgent.get(id)]);
-  const ids = new Set(rowsOf(state.instances, instanceIds).map(({ serviceId }) => serviceId));
-  const services = [...ids]
-    .filter((id) => findService(state, visit.caller, id))
-    .sort()
-    .flatMap((id) => planOf({ state, nowMs, check, drained }, replicasOf(state, id, nowMs)) ?? []);
-  return { services };
+  const moves = new Map<string, Move>();
+  const plan = (): DrainPlan => {
+    const [state, nowMs] = [visit.state(), visit.nowMs()];
+    const planning = { state, nowMs, check, drained, moves };
+    const instanceIds = [...drained].flatMap((id) => [...state.index.instancesOfAgent.get(id)]);
+    const ids = new Set(rowsOf(state.instances, instanceIds).map(({ serviceId }) => serviceId));
+    const services = [...ids]
+      .filter((id) => findService(state, visit.caller, id))
+      .sort()
+      .flatMap((id) => planOf(planning, replicasOf(state, id, nowMs)) ?? []);
+    return { services: services.map((it) => withNotice(it, moves.get(it.id)?.noticeMs)) };
+  };
+  const withoutPreemption = plan();
+  if (![...moves.values()].some(isShort)) return withoutPreemption;
+  // Those that fit take their room before any notice has passed.
+  const ordered = [...moves].sort(([, a], [, b]) => Number(isShort(a)) - Number(isShort(b)));
+  const demands = new Map(ordered.map(([id, it]) => [id, withSpread(check, it)]));
+  const rooms = await forecast(visit, [...demands.values()]);
+  for (const [id, move] of moves) {
+    const room = rooms.get(demands.get(id));
+    if (room && isShort(move)) moves.set(id, withRoom(check, move, room));
+  }
+  return plan();
+}
+
+function isShort({ demand, placed, quota }: Move): boolean {
+  return placed < demand.count || quota !== undefined;
+}
+
+/** The master does not know the constraints that count other instances, such as `rack:UNIQUE`. */
+function withSpread(check: FitCheck, { demand, peers }: Move): Demand {
+  const { needs, avoided = [] } = demand;
+  const crowded = (needs.constraints?.length ? check.survey.machines : []).filter(
+    (it) => check.matches(it, needs) && !check.countOnEmpty([it], { needs, instances: 1, peers }),
+  );
+  return { ...demand, avoided: [...avoided, ...crowded.map(({ id }) => id)] };
+}
+
+function withRoom(check: FitCheck, move: Move, { agents, noticeMs }: Room): Move {
+  const { demand, peers } = move;
+  const machines = check.survey.machines.filter(({ id }) => agents.includes(id));
+  const wish = { needs: demand.needs, instances: agents.length, peers };
+  const placed = check.countOnEmpty(machines, wish);
+  return placed > 0 ? { ...move, placed, noticeMs, quota: undefined } : move;
+}
+
+function withNotice(service: DrainedService, noticeMs: number | undefined): DrainedService {
+  if (noticeMs === undefined) return service;
+  return { ...service, message: `${preemptionText(noticeMs)} ${service.message}` };
 }
 
 function planOf(planning: Planning, replicas: Replicas): DrainedService | undefined {
@@ -139,11 +195,28 @@ function pinned(
 }
 
 /** A message, if the other agents cannot take all of the instances. */
-function takeRoom(
+function takeRoom(planning: Planning, spec: RunSpec, split: Split): string | undefined {
+  const move = planning.moves.get(spec.id) ?? moveOf(planning, spec, split);
+  planning.moves.set(spec.id, move);
+  const { placed, demand, peers, quota } = move;
+  if (placed >= demand.count) return quota;
+  const { check } = planning;
+  const { needs, count: instances, avoided } = demand;
+  const others = check.survey.machines.filter(
+    (it) => it.state === "ACTIVE" && !avoided?.includes(it.id),
+  );
+  const advice =
+    check.countOnEmpty(others, { needs, instances, peers }) < instances
+      ? AGENT_ADVICE
+      : roomAdvice(check.survey.roles, { role: spec.role, reclaims: true });
+  return `The other agents have capacity for ${formatNumber(placed)} of ${formatCount(demand.count, "instance")}. ${advice}${quota ? ` ${quota}` : ""}`;
+}
+
+function moveOf(
   { state, check, drained }: Planning,
   spec: RunSpec,
   { here, elsewhere }: Split,
-): string | undefined {
+): Move {
   const portTaken = hasFixedPort(spec) ? elsewhere.map(({ site }) => site?.agentId) : [];
   const peers = elsewhere.flatMap((it) => agentOf(state, it) ?? []);
   const excluded = new Set([...drained, ...portTaken]);
@@ -151,8 +224,9 @@ function takeRoom(
   const needs = author ? needsFor(author, needsOf(spec)) : needsOf(spec);
   const { sites } = check.placeWithFleets(needs, here.length, { excluded, peers });
   for (const { agentId } of sites) check.allocate(agentId, amountsOf(spec, 1));
-  if (sites.length < here.length)
-    return `The other agents have capacity for ${formatNumber(sites.length)} of ${formatCount(here.length, "instance")}. ${ROOM_ADVICE}`;
-  const needsExtra = !forbidsOverlap(spec, here.length + elsewhere.length);
-  return needsExtra ? check.quota.shortage(spec.role, amountsOf(spec, 1)) : undefined;
+  const stopsFirst = forbidsOverlap(spec, here.length + elsewhere.length);
+  const quota = stopsFirst ? undefined : check.quota.shortage(spec.role, amountsOf(spec, 1));
+  const avoided = [...excluded].flatMap((id) => id ?? []);
+  const demand = { needs, count: here.length, reclaims: true, avoided, replaces: here, stopsFirst };
+  return { demand, peers, placed: sites.length, quota };
 }

@@ -34,7 +34,9 @@ export async function runOneOff(asking: Asking<"POST /services/run">): Promise<O
   if (!made.ok) refuse(422, `${subject}: ${made.error}.`);
   const spec = made.value;
   valid(changeSpecs([spec], readingOf(visit)));
-  const misfit = (await checkFit(visit, [{ spec, restarts: false }])).misfits.get(spec.id);
+  const misfit = (await checkFit(visit, [{ spec, restarts: false, lenders: [] }])).misfits.get(
+    spec.id,
+  );
   if (misfit?.impossible) refuse(422, `${subject}. ${misfit.why}`);
   accepted(visit.command({ type: "START_ONE_OFF", serviceId, spec }));
   return { task_name: taskName(spec.id), claim_id: serviceClaimId(spec.id), misfit };

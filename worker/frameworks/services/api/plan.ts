@@ -13,10 +13,12 @@ import { isSameJson } from "../../../std/plain-json.ts";
 import { formatCount, formatNumber, formatSpan } from "../../../std/readable.ts";
 import { authorOf, maySee } from "../../core/rights.ts";
 import type { ChangeRequest } from "../core/commands.ts";
+import { allowedMsOf } from "../core/deploying/allowed-time.ts";
 import { dependencyWarnings } from "../core/deploying/awaited.ts";
 import type { ChangePlan, ServiceChange } from "../core/deploying/plan.ts";
 import { nextNumber } from "../core/deploying/version-numbers.ts";
 import { ownedOfStray } from "../core/facts/copies.ts";
+import { isRequiredTo } from "../core/facts/dependents.ts";
 import { possibleAgents } from "../core/facts/home.ts";
 import { unroutedWarnings } from "../core/facts/reach.ts";
 import { unprotectedServices } from "../core/instances/preemption.ts";
@@ -33,9 +35,14 @@ import {
   takesVolumesOf,
 } from "../core/volumes/own.ts";
 import { volumesLeftBy } from "../core/volumes/shared.ts";
-import type { Fit, Wish } from "../fit/fit.ts";
+import type { Fit } from "../fit/fit.ts";
+import type { Way, Wish } from "../fit/rollout.ts";
+import { loanNote, stopFirstText } from "../fit/room-advice.ts";
 import { differences } from "../model/difference.ts";
+import { parentOf } from "../model/ids.ts";
+import { conditionsOf, mayExit } from "../model/lifecycle.ts";
 import { leastInstancesOf } from "../model/pool.ts";
+import { isInProject } from "../model/project.ts";
 import { headerWarnings } from "../model/task-checks.ts";
 import { specWarnings } from "../model/warnings.ts";
 import type { ServicesVisit } from "./asking.ts";
@@ -58,13 +65,31 @@ const ACTIONS = {
 } as const;
 
 /** The services that ask more of the agents. Shrinking is never refused for lack of room. */
-export function wishesOf({ services }: ChangePlan): readonly Wish[] {
-  return services.flatMap(({ before, spec, kind }) => {
+export function wishesOf(
+  state: State,
+  { services }: ChangePlan,
+  { isRollBack }: Pick<ChangeRequest, "isRollBack">,
+): readonly Wish[] {
+  const ids = services.map(({ id }) => id);
+  const awaited = new Set(
+    services
+      .flatMap(({ spec }) => (spec?.rimrock.dependsOn ? [...conditionsOf(spec)] : []))
+      .flatMap(([id, it]) => (it.condition === "completed" && it.required !== false ? id : [])),
+  );
+  const lendersOf = (spec: RunSpec): Wish["lenders"] => {
+    const { id, rimrock } = spec;
+    const isOneShot = mayExit(spec) && (awaited.has(id) || isRequiredTo(state, id, "completed"));
+    if (!rimrock.step && !isOneShot) return undefined;
+    return isInProject(spec) ? [...ids, ...state.index.servicesOfGroup.get(parentOf(id))] : ids;
+  };
+  return services.flatMap(({ before, spec, kind, revision, run }) => {
     const restarts = kind === "RESTART";
     const grows = spec && leastInstancesOf(spec) > (before ? leastInstancesOf(before.spec) : 0);
     const isConstrained =
       spec && before && !isSameJson(constraintsOf(spec), constraintsOf(before.spec));
-    return spec && (restarts || grows || isConstrained) ? [{ spec, restarts }] : [];
+    if (!spec || run === "NONE" || !(restarts || grows || isConstrained || run === "NEW"))
+      return [];
+    return { spec, restarts, revision, isRollBack, lenders: lendersOf(spec) };
   });
 }
 
@@ -72,7 +97,7 @@ export function shownPlan(
   visit: ServicesVisit,
   plan: ChangePlan,
   { change, isRollBack, destroysShared }: Omit<ChangeRequest, "force">,
-  { misfits, warnings, unchecked, secrets }: Fit,
+  { misfits, warnings, ways, unchecked, secrets }: Fit,
   urls: ServiceUrls,
 ): Plan {
   const state = visit.state();
@@ -94,7 +119,7 @@ export function shownPlan(
     .toSorted((a, b) => (stepOf.get(a.id) ?? 0) - (stepOf.get(b.id) ?? 0))
     .map((it) => {
       const planned = {
-        ...plannedService(visit, { ...it, isRollBack }),
+        ...plannedService(visit, { ...it, isRollBack, way: ways?.get(it.id) }),
         misfit: misfits.get(it.id),
       };
       const isEdited = it.spec && it.kind !== "SCALE";
@@ -173,11 +198,12 @@ function withWarnings(service: PlannedService, added: readonly string[]): Planne
     : service;
 }
 
-type Described = ServiceChange & Pick<ChangeRequest, "isRollBack">;
+type Described = ServiceChange &
+  Pick<ChangeRequest, "isRollBack"> & { readonly way: Way | undefined };
 
 function plannedService(visit: ServicesVisit, change: Described): PlannedService {
   const state = visit.state();
-  const { id, before, spec, kind, revision } = change;
+  const { id, before, spec, kind, revision, way } = change;
   const instances = instancesOfService(state, id);
   const data = volumeEffects(visit, change);
   const warnings = [...(spec && kind !== "SCALE" ? specWarnings(spec) : []), ...data.warnings];
@@ -194,7 +220,15 @@ function plannedService(visit: ServicesVisit, change: Described): PlannedService
   const stops = stopped > 0 ? ` (stops ${counted(stopped)})` : "";
   const title = spec ? titleOf(change, spec, facts) : `Delete ${id}${stops}`;
   const isRolling = spec && kind === "RESTART" && stopped > 0;
-  const notes = [...(isRolling ? rolloutNotes(spec, change) : []), ...data.notes];
+  const notes = [...(isRolling ? rolloutNotes(state, spec, change) : []), ...data.notes];
+  if (way?.type === "BORROWS") notes.unshift(loanNote({ isMigration: !isRolling }));
+  if (way?.type === "STOPS_FIRST")
+    warnings.push(
+      stopFirstText({
+        stops: way.count,
+        kept: instances.filter(({ launch }) => launch).length - way.count,
+      }),
+    );
   return {
     id,
     action: ACTIONS[kind],
@@ -245,7 +279,7 @@ function volumeEffects(
 }
 
 function titleOf(
-  { id, kind, before, isRollBack, run }: Described,
+  { id, kind, before, isRollBack, run, way }: Described,
   spec: RunSpec,
   { outdated, exited, isEdited }: Record<"outdated" | "exited", number> & { isEdited: boolean },
 ): string {
@@ -262,7 +296,8 @@ function titleOf(
     const verb = isRollBack ? "Roll back" : isEdited ? "Update" : "Restart";
     if (outdated === 0) return `${verb} ${id} (${size}, no restarts needed)`;
     const count = everyAgent || pool ? outdated : to;
-    const kept = Math.min(rollingBounds(spec, { count, isRollBack }).minHealthy, outdated);
+    const stops = way?.type === "STOPS_FIRST" ? way.count : 0;
+    const kept = Math.min(rollingBounds(spec, { count, isRollBack }).minHealthy, outdated - stops);
     const pace = kept > 0 ? `keeping at least ${kept} running` : "with possible downtime";
     return `${verb} ${id} (replaces ${counted(outdated)}, ${set ? "one at a time" : pace})`;
   }
@@ -281,10 +316,10 @@ function titleOf(
     : `Update ${id} in place (no restarts)`;
 }
 
-function rolloutNotes({ rimrock }: RunSpec, { isRollBack }: Described): readonly string[] {
-  const { canaries, rollBack, deadlineSeconds } = rimrock;
+function rolloutNotes(state: State, spec: RunSpec, { isRollBack }: Described): readonly string[] {
+  const { canaries, rollBack, deadlineSeconds } = spec.rimrock;
   const pause = `Pauses after ${formatCount(canaries, "canary", "canaries")} until promoted`;
-  const deadline = `Rolls back if not healthy within ${formatSpan(deadlineSeconds * 1_000)}`;
+  const deadline = `Rolls back if not healthy within ${formatSpan(allowedMsOf(state, spec))}`;
   return [
     ...(!isRollBack && canaries > 0 ? [pause] : []),
     ...(rollBack && deadlineSeconds > 0 ? [deadline] : []),

@@ -22,33 +22,60 @@ import { needsFor, nextAuthor } from "../../core/tenants.ts";
 import { FitCheck } from "../../fit/fit.ts";
 import { KnownSecrets } from "../../fit/secrets.ts";
 import { keptOn, times } from "../../fit/survey.ts";
+import { allowedMsOf } from "../core/deploying/allowed-time.ts";
 import { homeOf, jointNeeds, type Member } from "../core/facts/home.ts";
-import { rollingBounds } from "../core/rows/bounds.ts";
+import { staysInPlace } from "../core/rows/bounds.ts";
 import { definitionOf, instancesOfService } from "../core/selectors.ts";
 import type { ServicesKinds, State } from "../core/state.ts";
 import { allSecretsOf } from "../model/backup.ts";
 import { needsOf } from "../model/needs.ts";
 import { leastInstancesOf } from "../model/pool.ts";
 import { isInProject } from "../model/project.ts";
+import { whenFullOf } from "../model/when-full.ts";
+import { type Demand, forecast, type Room } from "./forecast.ts";
 import { noRoomToGrow } from "./growth.ts";
-import { outageText, stallText } from "./room-advice.ts";
+import {
+  launchedOf,
+  outdatedOf,
+  type Start,
+  startOf,
+  startsBeforeStopping,
+  type Way,
+  type Wish,
+} from "./rollout.ts";
+import {
+  longNoticeText,
+  outageText,
+  preemptionText,
+  roomAdvice,
+  stallText,
+} from "./room-advice.ts";
 import { runtimeWarnings } from "./runtimes.ts";
 import { seedingWarnings } from "./seeding.ts";
 
 /** Agents looked at plus instances placed, in one request. */
 const STEPS_MAX = 25_000;
 
-export interface Wish {
-  readonly spec: RunSpec;
-  /** Its running instances are to be replaced. */
-  readonly restarts: boolean;
+/** What a service lacks if it preempts nothing. */
+interface Lack {
+  readonly wish: Wish;
+  readonly start: Start | undefined;
+  /** Set if its instances do not fit even in place of the old ones. */
+  readonly misfit: Misfit | undefined;
+  /** For all of its new instances. */
+  readonly demand: Demand | undefined;
+  readonly isQuota: boolean;
 }
+
+type Draft = Fit & { readonly lacks: readonly Lack[] };
 
 export interface Fit {
   /** By service id. */
   readonly misfits: ReadonlyMap<string, Misfit>;
   /** By service id. */
   readonly warnings?: ReadonlyMap<string, readonly string[]>;
+  /** By service id, for the rollouts that make their own room. */
+  readonly ways?: ReadonlyMap<string, Way>;
   /** A sentence, if not everything could be checked. */
   readonly unchecked?: string | undefined;
   readonly secrets?: KnownSecrets | undefined;
@@ -89,8 +116,10 @@ async function checkAgents(visit: Visit<ServicesKinds>, wishes: readonly Wish[])
       const fit = checkInOrder(visit, check, wishes);
       // An instance with volumes can only use its own agent, which may not be among the first.
       const isPinned = wishes.some(({ spec, restarts }) => restarts && needsOwnAgent(spec));
-      const isSettled = fit.misfits.size === 0 && !(isPinned && check.isPartial);
-      if (check.survey.isComplete || isSettled) return fit;
+      const isShort = fit.lacks.some(({ start, misfit }) => start ?? misfit);
+      const isSettled = !isShort && fit.misfits.size === 0 && !(isPinned && check.isPartial);
+      if (check.survey.isComplete || isSettled)
+        return isShort ? await withForecast(visit, check, fit) : fit;
     }
   } catch (error) {
     if (!SchedulerError.is(error)) throw error;
@@ -104,10 +133,15 @@ function needsOwnAgent(spec: RunSpec): boolean {
 }
 
 /** The services of one change compete for what is free, in the order given. */
-function checkInOrder(visit: Visit<ServicesKinds>, check: FitCheck, wishes: readonly Wish[]): Fit {
+function checkInOrder(
+  visit: Visit<ServicesKinds>,
+  check: FitCheck,
+  wishes: readonly Wish[],
+): Draft {
   const state = visit.state();
   const misfits = new Map<string, Misfit>();
   const warnings = new Map<string, readonly string[]>();
+  const lacks: Lack[] = [];
   const projects = new Map<string, RunSpec[]>();
   for (const { spec } of wishes.filter((it) => isInProject(it.spec)))
     if (!projects.get(projectOf(spec))?.push(spec)) projects.set(projectOf(spec), [spec]);
@@ -118,6 +152,7 @@ function checkInOrder(visit: Visit<ServicesKinds>, check: FitCheck, wishes: read
       return {
         misfits,
         warnings,
+        lacks,
         unchecked: `Cluster capacity was not checked for ${spec.id} and the services after it: the change is too large.`,
       };
     steps += check.survey.machines.length + instancesOf(spec);
@@ -131,17 +166,101 @@ function checkInOrder(visit: Visit<ServicesKinds>, check: FitCheck, wishes: read
       overCapacity(check, needs, spec) ??
       overOneAgent(check, { spec, author }, projects.get(projectOf(spec))) ??
       noRoomToGrow(state, check, spec);
-    // Both run, as each keeps count for the services that follow.
-    const [room, quota] = never
-      ? []
-      : [takeRoom(state, check, wish, needs), takeQuota(state, check, wish)];
-    const why = never ?? room?.why ?? quota;
-    if (why === undefined) continue;
-    const lacksOnlyRoom = room !== undefined && !room.stalls && quota === undefined;
-    const misfit = { impossible: never !== undefined, why };
-    misfits.set(spec.id, lacksOnlyRoom ? withPreemption(state, check, spec, misfit) : misfit);
+    if (never === undefined) lacks.push(lackOf(state, check, wish, needs));
+    else misfits.set(spec.id, { impossible: true, why: never });
   }
-  return { misfits, warnings };
+  return { misfits, warnings, lacks };
+}
+
+function lackOf(state: State, check: FitCheck, wish: Wish, checked: Needs): Lack {
+  const { spec } = wish;
+  const own = { frameworkId: state.session.frameworkId, id: serviceClaimId(spec.id) };
+  if (state.targets.get(spec.id)?.kept) check.release((it) => keptOn(it, own));
+  const [launched, replaces] = [launchedOf(state, spec.id).length, outdatedOf(state, wish)];
+  const volumes = launched > 0 ? [] : checked.volumes;
+  const needs = { ...checked, volumes, acceptedRoles: undefined };
+  const start = startOf(state, check, wish, needs);
+  // A migration has ended by the time that the next services need its room.
+  if (wish.lenders && !staysInPlace(spec))
+    return { wish, start, misfit: undefined, demand: undefined, isQuota: false };
+  // Both run, as each keeps count for the services that follow.
+  const [room, quota] = [takeRoom(state, check, wish, needs), takeQuota(state, check, wish)];
+  const [why, isQuota] = [room ?? quota, quota !== undefined];
+  const plain = why === undefined ? undefined : { impossible: false, why };
+  const misfit = plain && !isQuota ? withPreemption(state, check, spec, plain) : plain;
+  const added = instancesOf(spec) - launched;
+  const count = added + (misfit ? replaces.length : 0);
+  const homeId = homeOf(state, spec)?.agentId;
+  const demand = {
+    needs,
+    count,
+    agents: homeId ? [homeId] : undefined,
+    reclaims: added <= 0 && whenFullOf(spec) !== "wait",
+    replaces: misfit ? replaces : [],
+    stopsFirst: !startsBeforeStopping(wish, launched),
+  };
+  const isClaimed = count > 0 && !(staysInPlace(spec) && replaces.length > 0);
+  return { wish, start, misfit, demand: isClaimed ? demand : undefined, isQuota };
+}
+
+async function withForecast(
+  visit: Visit<ServicesKinds>,
+  check: FitCheck,
+  fit: Draft,
+): Promise<Fit> {
+  const demands = fit.lacks.flatMap(({ start, demand }) => [start?.demand ?? [], demand ?? []]);
+  const rooms = await forecast(visit, demands.flat());
+  const [misfits, ways] = [new Map(fit.misfits), new Map<string, Way>()];
+  for (const lack of fit.lacks) {
+    const [{ id }, allowedMs] = [lack.wish.spec, allowedMsOf(visit.state(), lack.wish.spec)];
+    const { way, demand } = lack.start ?? {};
+    const noticeMs = noticeIn(rooms, demand) ?? Infinity;
+    // As in `hearPreemption`.
+    const makesRoom = way && way.type !== "STALLS" && noticeMs > allowedMs / 2;
+    if (makesRoom) ways.set(id, way);
+    const misfit = misfitOf(
+      check,
+      makesRoom ? { ...lack, start: undefined } : lack,
+      rooms,
+      allowedMs,
+    );
+    if (misfit) misfits.set(id, misfit);
+  }
+  return { ...fit, misfits, ways };
+}
+
+type Rooms = ReadonlyMap<Demand | undefined, Room>;
+
+/** Undefined unless preemption makes room for all instances. */
+function noticeIn(rooms: Rooms, demand: Demand | undefined): number | undefined {
+  const room = rooms.get(demand);
+  return room?.agents.length === demand?.count ? room?.noticeMs : undefined;
+}
+
+function misfitOf(
+  { survey }: FitCheck,
+  lack: Lack,
+  rooms: Rooms,
+  allowedMs: number,
+): Misfit | undefined {
+  const { wish, start, misfit } = lack;
+  const { spec } = wish;
+  const demand = misfit ? lack.demand : start?.demand;
+  if (demand === undefined || misfit?.preempts) return misfit;
+  const noticeMs = noticeIn(rooms, demand);
+  if (noticeMs !== undefined && noticeMs < (allowedMs || Infinity))
+    return { impossible: false, preempts: true, why: preemptionText(noticeMs) };
+  const advice =
+    noticeMs === undefined
+      ? roomAdvice(survey.roles, { role: spec.role, reclaims: demand.reclaims })
+      : longNoticeText(noticeMs);
+  if (misfit)
+    return wish.restarts && !lack.isQuota ? { ...misfit, why: `${misfit.why} ${advice}` } : misfit;
+  const remedy = (start?.way.type === "STALLS" && start.way.remedy) || advice;
+  const why = wish.lenders
+    ? `There is no room for the task now. ${remedy}`
+    : stallText(spec, remedy, allowedMs);
+  return { impossible: false, why };
 }
 
 function boundAgents(state: State, spec: RunSpec): ReadonlySet<string | undefined> {
@@ -202,39 +321,23 @@ function overOneAgent(
   return why && `The services of its group must fit on one agent together. ${why}`;
 }
 
-function takeRoom(
-  state: State,
-  check: FitCheck,
-  { spec, restarts }: Wish,
-  checked: Needs,
-): { readonly why: string; readonly stalls?: true } | undefined {
-  const own = { frameworkId: state.session.frameworkId, id: serviceClaimId(spec.id) };
-  if (state.targets.get(spec.id)?.kept) check.release((it) => keptOn(it, own));
-  const launched = instancesOfService(state, spec.id).filter(({ launch }) => launch);
-  const volumes = launched.length > 0 ? [] : checked.volumes;
-  const needs = { ...checked, volumes, acceptedRoles: undefined };
-  const taken = new Set(hasFixedPort(spec) ? launched.map(({ site }) => site?.agentId) : []);
-  const isBeside = restarts && startsBeforeStopping(spec, launched.length);
-  const isStuck =
-    isBeside && check.placeWithFleets(needs, 1, { excluded: taken }).sites.length === 0;
+function takeRoom(state: State, check: FitCheck, wish: Wish, needs: Needs): string | undefined {
+  const { spec, restarts } = wish;
+  const launched = launchedOf(state, spec.id);
+  const isBeside = startsBeforeStopping(wish, launched.length);
   for (const instance of launched)
     check.allocate(instance.site?.agentId ?? "", amountsOf(definitionOf(state, instance).spec, -1));
   const { sites, sentence } = check.placeWithFleets(needs, instancesOf(spec), kindOf(spec));
   for (const { agentId } of sites) check.allocate(agentId, amountsOf(spec, 1));
-  if (sentence === undefined) return isStuck ? { why: stallText(spec), stalls: true } : undefined;
+  if (sentence === undefined) return undefined;
   const why = check.withUnavailable(needs, sentence);
   const stopsFirst = restarts && !isBeside && sites.length < launched.length;
-  return { why: stopsFirst ? `${why} ${outageText(spec, launched.length - sites.length)}` : why };
+  const outage = { instances: launched.length - sites.length, allowedMs: allowedMsOf(state, spec) };
+  return stopsFirst ? `${why} ${outageText(outage)}` : why;
 }
 
-function takeQuota(
-  state: State,
-  { quota }: FitCheck,
-  { spec, restarts }: Wish,
-): string | undefined {
+function takeQuota(state: State, { quota }: FitCheck, { spec }: Wish): string | undefined {
   const holding = instancesOfService(state, spec.id).filter((it) => it.launch ?? it.reservation);
-  const isBeside = restarts && startsBeforeStopping(spec, holding.length);
-  const stuck = isBeside ? quota.shortage(spec.role, amountsOf(spec, 1)) : undefined;
   for (const instance of holding) {
     const old = definitionOf(state, instance).spec;
     quota.take(old.role, amountsOf(old, -1));
@@ -242,7 +345,7 @@ function takeQuota(
   const wanted = amountsOf(spec, instancesOf(spec));
   const shortage = quota.shortage(spec.role, wanted);
   quota.take(spec.role, wanted);
-  return shortage ?? (stuck && `${stallText(spec, { isQuota: true })} ${stuck}`);
+  return shortage;
 }
 
 export function amountsOf(spec: RunSpec, instances: number): Amounts {
@@ -251,10 +354,4 @@ export function amountsOf(spec: RunSpec, instances: number): Amounts {
 
 export function hasFixedPort(spec: RunSpec): boolean {
   return portsOf(spec).some(({ hostPort }) => hostPort);
-}
-
-function startsBeforeStopping(spec: RunSpec, running: number): boolean {
-  const count = instancesOf(spec);
-  const { minHealthy, maxCapacity } = rollingBounds(spec, { count });
-  return running > 0 && maxCapacity > count && minHealthy >= running;
 }

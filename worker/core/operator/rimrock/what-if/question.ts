@@ -5,10 +5,12 @@ import type * as rimrock from "../../../../protocol/rimrock/operator.ts";
 import type { Quantities } from "../../../../resources/resource.ts";
 import { ANY_ROLE, checkRole } from "../../../../resources/roles.ts";
 import { err, ok, type Result } from "../../../../std/result.ts";
+import { readClaim } from "../../../request/validate.ts";
 import type { AgentRow, FrameworkRow } from "../../../state/rows.ts";
 import type { MasterState } from "../../../state/state.ts";
 import { agentNamed, frameworkNamed, type Steps, shapeOf } from "../names.ts";
 import { mayAskAbout } from "../why/hidden.ts";
+import type { ServiceWish } from "./forecast.ts";
 
 export interface TasksWish {
   readonly text: string;
@@ -31,6 +33,7 @@ export interface Trial {
   readonly agents: readonly { readonly like: AgentRow; readonly count: number }[];
   readonly tasks: readonly TasksWish[];
   readonly claims: readonly ClaimWish[];
+  readonly services: readonly ServiceWish[];
   readonly gone: readonly AgentRow[];
   readonly drained: readonly AgentRow[];
 }
@@ -82,8 +85,26 @@ export function* trialOf(
   ) {
     return err({ code: "NOT_AUTHORIZED", action: "VIEW_ROLE" });
   }
-  const trial = { quotas, weights, priorities, agents, tasks, claims };
+  const services = servicesOf(seen, asked);
+  if (!services.ok) return services;
+  const trial = { quotas, weights, priorities, agents, tasks, claims, services: services.value };
   return ok({ ...trial, gone: gone.value, drained: drained.value });
+}
+
+function servicesOf(
+  seen: MasterState,
+  { services = [] }: rimrock.WhatIf,
+): Result<readonly ServiceWish[], CallError> {
+  const wishes: ServiceWish[] = [];
+  for (const wish of services) {
+    const { role, reclaims } = wish.claim;
+    const [problem, claim] = [checkRole(role), readClaim(wish.claim)];
+    if (problem !== undefined) return err({ code: "ROLE_INVALID", role, problem });
+    if (!mayAskAbout(seen, role)) return err({ code: "NOT_AUTHORIZED", action: "VIEW_ROLE" });
+    if (!claim.ok) return err({ code: "TRIAL_CLAIM_INVALID", problem: claim.error });
+    wishes.push({ ...wish, claim: { ...claim.value, ...(reclaims && { reclaims }) } });
+  }
+  return ok(wishes);
 }
 
 function agentsNamed(
@@ -122,14 +143,14 @@ function* tasksOf(
 
 function tooLargeFor({ tables }: MasterState, asked: rimrock.WhatIf): CallError | undefined {
   const { quotas = [], weights = [], priorities = [], gone = [], drained = [] } = asked;
-  const { agents = [], tasks = [], claims = [] } = asked;
+  const { agents = [], tasks = [], claims = [], services = [] } = asked;
   const setsRoles = quotas.length + weights.length + priorities.length > 0;
   const counts = [
     ["agents", sumOf(agents), AGENTS_MOST],
     ["tasks", sumOf(tasks), TASKS_MOST],
     [
       "changes",
-      [quotas, weights, priorities, gone, drained, agents, tasks, claims].reduce(
+      [quotas, weights, priorities, gone, drained, agents, tasks, claims, services].reduce(
         (sum, { length }) => sum + length,
         0,
       ),

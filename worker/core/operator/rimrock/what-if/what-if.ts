@@ -17,6 +17,7 @@ import type { Explained } from "../why/finding.ts";
 import { isClientSeen, mayAskAbout, namesSeenBy } from "../why/hidden.ts";
 import { Books } from "./books.ts";
 import { compareClients, compareRoles, settingsOf } from "./compare.ts";
+import { forecast } from "./forecast.ts";
 import { claimedFacts, placeClaim } from "./place-claims.ts";
 import { type Placed, placeTasks } from "./place-tasks.ts";
 import { type Trial, trialOf } from "./question.ts";
@@ -160,6 +161,7 @@ function tried(
     ),
     tasks: placedFacts(placed, unplaced(state, nowMs, placed, seen)),
     ...(claims.length > 0 && { claims: claimedFacts(state, nowMs, { claims, seen }) }),
+    ...(trial.services.length > 0 && { services: forecast(state, nowMs, trial.services) }),
     offers_made: sumOf(course.made),
     offers_rescinded: sumOf(course.rescinded),
     tasks_lost: tasksLost,

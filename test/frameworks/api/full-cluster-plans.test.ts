@@ -1,0 +1,273 @@
+/** Each plan on a full cluster is compared with what then happens. */
+import { describe, expect, onTestFinished, test } from "vitest";
+import { TestCluster } from "../../../agent/testing/index.ts";
+import { HOST_OPTIONS } from "../../../agent/testing/test-world.ts";
+import { checkInvariants } from "../../../worker/core/invariants.ts";
+import { replaceVolumes } from "../../../worker/sdk/volume-operations/replace.ts";
+
+const SLOT = { cpus: 1, mem: 1_024 };
+const BEHAVIORS = { "./migrate": { exits: 0, after: "5s" }, "./train": { stops: "never" } };
+const SHARE = ["role preemptible ml=30s"];
+const PRIORITY = [...SHARE, "role priority shop=10"];
+const GUARANTEE = [...SHARE, "quota set shop --guarantee cpus=7 --guarantee mem=7168"];
+const EXPLICIT = { upgradeStrategy: { minimumHealthCapacity: 1 } };
+const MIGRATES = { rimrock: { before: "./migrate" } };
+const CANARIES = { rimrock: { canaries: 2 } };
+
+/** Three machines have four slots each. With `full: "cpus"`, they have memory to spare. */
+async function crowded({ full = "mem", lines = [], names = ["web"], queue = 500, ...web } = {}) {
+  const resources = `cpus:4;disk:1000;mem:${full === "mem" ? 4_096 : 16_384}`;
+  const inRack = (rack) => ({ resources, attributes: `rack:${rack}` });
+  const seen = { master: undefined };
+  const cluster = new TestCluster({
+    agents: { a: inRack("x"), b: inRack("x"), c: inRack("y") },
+    [HOST_OPTIONS]: () => ({ observeMaster: (master) => void Object.assign(seen, { master }) }),
+  });
+  onTestFinished(() => cluster[Symbol.asyncDispose]());
+  cluster.tasks(({ command }) => BEHAVIORS[command] ?? { healthy: "10s" });
+  const { services, runs } = cluster.operator;
+  const healthChecks = [{ path: "/", intervalSeconds: 2, maxConsecutiveFailures: 0 }];
+  const base = { kind: "service", role: "shop", ports: ["http"], healthChecks, ...SLOT, ...web };
+  const deploy = (fields, options) => {
+    const file = names.map((name) => ({ ...base, name, command: "./serve 2", ...fields }));
+    return cluster.wait(services.deploy(file, options));
+  };
+  const tasks = (prefix, state = "running") =>
+    cluster.ran().filter((it) => it.command.startsWith(prefix) && it.state === state);
+  await cluster.advance("1s");
+  await deploy({ command: "./serve 1" });
+  await cluster.advance("60s");
+  await cluster.wait(runs.create({ role: "ml", command: "./train", ...SLOT, instances: queue }));
+  await cluster.advance("10s");
+  for (const line of lines) await cluster.cli(line);
+  /** Returns the fewest healthy instances. */
+  async function watch(seconds) {
+    expect(checkInvariants(seen.master)).toEqual([]);
+    let fewest = Infinity;
+    for (let left = seconds; left > 0; left -= 2) {
+      await cluster.advance("2s");
+      const sinceMs = cluster.connection.clock.now() - 10_000;
+      fewest = Math.min(fewest, tasks("./serve").filter((it) => it.startedMs <= sinceMs).length);
+    }
+    return fewest;
+  }
+  async function follow(advice) {
+    const commands = [...advice.matchAll(/`rimrock (role [^`]+)`/g)];
+    expect(commands).not.toEqual([]);
+    for (const [, line] of commands) await cluster.cli(line.replace("TEAM", "ml"));
+  }
+  return { cluster, services, deploy, tasks, watch, follow };
+}
+
+const textOf = ({ services }) =>
+  services.flatMap((it) => [it.summary, it.misfit?.why, ...(it.warnings ?? [])]).join(" ");
+
+describe("the plan of an update", () => {
+  const LIMIT = (cpus) => [`quota set shop --limit cpus=${cpus}`];
+  const SLOW = (notice) => [`role preemptible ml=${notice}`, PRIORITY[1]];
+  const FIXED = { ports: undefined, requirePorts: true, portDefinitions: [{ port: 31_000 }] };
+  test.each([
+    [/borrow/, { full: "cpus" }, {}],
+    [/borrow/, { full: "cpus", instances: 8, lines: SHARE }, {}],
+    [/borrow/, { full: "cpus", lines: SLOW("8min") }, {}],
+    [/step.*borrow.*Update.*borrow/, { full: "cpus" }, MIGRATES],
+    [/^(?!.*(borrow|stop))/, { queue: 10 }, MIGRATES],
+    [/only 1 instance serves/, { instances: 2, lines: SHARE }, {}],
+    [/2 instances stop/, { instances: 8 }, {}],
+    [/2 instances stop/, { instances: 8, queue: 3 }, {}],
+    [/1 instance stops/, { full: "cpus", instances: 4, lines: LIMIT(4) }, {}],
+    [/1 instance stops/, { full: "cpus", instances: 3, ...FIXED }, {}],
+    [/preempts/, { lines: SHARE }, {}],
+    [/preempts/, { lines: SHARE, names: ["api", "web"] }, {}],
+    [/preempts/, { lines: SHARE, instances: 2 }, { mem: 1_500 }],
+    [/preempts/, { lines: SHARE, instances: 2 }, MIGRATES],
+    [/preempts/, { lines: SHARE, instances: 3, full: "cpus" }, CANARIES],
+    [/preempts/, { lines: PRIORITY, instances: 2, full: "cpus" }, {}],
+    [/preempts/, { lines: PRIORITY }, EXPLICIT],
+    [/preempts/, { lines: PRIORITY }, { instances: 3 }],
+    [/preempts/, { lines: GUARANTEE, instances: 6 }, EXPLICIT],
+    [/stall/, {}, {}],
+    [/stall/, { lines: SHARE, full: "cpus" }, EXPLICIT],
+    [/stall/, { lines: SHARE, instances: 5 }, CANARIES],
+    [/stall.*notice of 60 min/, { lines: SLOW("1h") }, {}],
+    [/stall.*quota/, { lines: [...PRIORITY, ...LIMIT(1)] }, {}],
+    [/stall/, { instances: 2 }, { constraints: [["hostname", "LIKE", ".*"]] }],
+    [/stall.*add an agent that/, { instances: 3, ...FIXED }, EXPLICIT],
+    [
+      /within 2\d min.*stall.*after 2\d min/,
+      {},
+      { rimrock: { proofSeconds: 900 }, healthChecks: [] },
+    ],
+    [/preempts/, { lines: SHARE, queue: 10 }, { mem: 4_096 }],
+    [/^(?!.*stops).*Only 2 of 3/, { instances: 2 }, { instances: 3 }],
+    [/stall.*quota/, { lines: [...SHARE, ...LIMIT(1)] }, {}],
+    [/To make room/, { instances: 2 }, MIGRATES],
+    [/Only 1 of 3/, { lines: SHARE }, { command: "./serve 1", instances: 3 }],
+  ])("says %s for %j and %j", async (expected, options, change) => {
+    const it = await crowded(options);
+    const { plan } = await it.deploy(change);
+    const text = textOf(plan);
+    expect(text).toMatch(expected);
+    const misfits = plan.services.flatMap(({ misfit }) => misfit ?? []);
+    const kept = Number(/keeping at least (\d+)/.exec(text)?.[1] ?? 0);
+    expect(await it.watch(240)).toBeGreaterThanOrEqual(kept);
+    const wanted = change.rimrock?.canaries ?? change.instances ?? options.instances ?? 1;
+    const isDone = it.tasks(change.command ?? "./serve 2").length >= wanted;
+    expect(isDone).toBe(misfits.every(({ preempts }) => preempts));
+    if (isDone) expect(it.tasks("./train", "killed").length > 0).toBe(misfits.length > 0);
+  });
+
+  test.each([
+    [{}, {}],
+    [{ lines: [...SHARE, "role priority ml=5"] }, EXPLICIT],
+    [{ role: "*" }, EXPLICIT],
+    [{ role: "shop/eu", instances: 6, lines: SHARE }, CANARIES],
+  ])("has advice that works for %j and %j", async (options, change) => {
+    const it = await crowded(options);
+    await it.follow(textOf((await it.deploy(change, { plan: true })).plan));
+    expect(textOf((await it.deploy(change)).plan)).toMatch(/preempts/);
+    await it.watch(120);
+    expect(it.tasks("./serve 2").length).toBe(change.rimrock?.canaries ?? 1);
+  });
+
+  test.each([1, 3])("names a strategy that works for %i instances", async (instances) => {
+    const it = await crowded({ instances });
+    const text = textOf((await it.deploy(EXPLICIT, { plan: true })).plan);
+    const minimumHealthCapacity = Number(/minimumHealthCapacity: ([\d.]+)/.exec(text)[1]);
+    await it.deploy({ upgradeStrategy: { minimumHealthCapacity } });
+    await it.watch(120);
+    expect(it.tasks("./serve 2").length).toBe(instances);
+  });
+
+  test("passes another team's waiting gang", async () => {
+    const it = await crowded({ lines: SHARE });
+    const gang = { role: "lab", command: "./gang", ...SLOT, instances: 11, gang: {} };
+    await it.cluster.wait(it.cluster.operator.runs.create(gang));
+    await it.watch(20);
+    const [{ misfit }] = (await it.deploy({})).plan.services;
+    await it.watch(120);
+    expect([misfit.preempts, it.tasks("./serve 2").length]).toEqual([true, 1]);
+  });
+
+  test("counts only the agent that has the service's shared volume", async () => {
+    const volumes = [{ containerPath: "data", mode: "RW", shared: { name: "data", size: 10 } }];
+    const container = { type: "MESOS", volumes };
+    const it = await crowded({ names: ["app/web"], instances: 2, queue: 10, container });
+    it.cluster.addAgent("d", "cpus:4;disk:1000;mem:4096");
+    await it.watch(10);
+    expect(textOf((await it.deploy({})).plan)).toMatch(/keeping at least 1 /);
+    expect([await it.watch(120), it.tasks("./serve 2").length]).toEqual([1, 2]);
+  });
+
+  test("does not advise preempting what a guarantee protects", async () => {
+    const it = await crowded({ lines: ["quota set ml --guarantee cpus=11 --guarantee mem=11264"] });
+    expect(textOf((await it.deploy({}, { plan: true })).plan)).toMatch(/add an agent that/);
+  });
+
+  test("knows that a rollback has no canaries, and that an unhealthy instance stops", async () => {
+    const it = await crowded({ full: "cpus", instances: 3, ...CANARIES });
+    await it.deploy({ rimrock: {} });
+    await it.watch(100);
+    expect(await it.cluster.cli("service rollback web")).toMatch(/borrow/);
+    expect([await it.watch(100), it.tasks("./serve 1").length]).toEqual([3, 3]);
+    const sick = await crowded();
+    sick.cluster.task(sick.tasks("./serve")[0].id).setHealthy(false);
+    await sick.watch(10);
+    expect(await sick.cluster.cli("service restart web")).toMatch(/downtime.*1 instance stops/s);
+    await sick.watch(60);
+    expect(sick.tasks("./serve", "killed").length).toBe(1);
+  });
+});
+
+test("a one-off task says that it preempts", async () => {
+  const it = await crowded({ full: "cpus", lines: SHARE });
+  const { misfit } = await it.cluster.wait(it.services.run("web", { command: ["./fix"] }));
+  await it.watch(60);
+  expect([misfit.preempts, it.tasks("./train", "killed").length]).toEqual([true, 1]);
+});
+
+describe("the plan of a drain", () => {
+  const TWO = { names: ["api", "web"], instances: 3 };
+  const ALONE = { upgradeStrategy: { minimumHealthCapacity: 0, maximumOverCapacity: 0 } };
+  test.each([
+    [false, { instances: 3 }],
+    [true, { instances: 3, lines: SHARE }],
+    [false, { instances: 6, lines: SHARE }],
+    [true, { instances: 6, lines: PRIORITY }],
+    [true, { instances: 6, lines: GUARANTEE }],
+    [true, { ...TWO, lines: GUARANTEE }],
+    [false, { names: ["api", "db", "web"], instances: 3, lines: PRIORITY }],
+    [false, { instances: 3, lines: PRIORITY, constraints: [["hostname", "UNIQUE"]] }],
+    [false, { instances: 3, lines: [...PRIORITY, "quota set shop --limit cpus=3"] }],
+    [true, { ...ALONE, lines: SHARE }],
+    [true, { ...ALONE, lines: [...PRIORITY, "quota set shop --limit cpus=1"] }],
+  ])("says that all move: %s, for %j", async (moves, options) => {
+    const it = await crowded(options);
+    const before = it.tasks("./serve");
+    const agent = it.cluster.agent(before[0].agent);
+    const { services } = await it.cluster.wait(it.services.drainPlan([agent.id]));
+    await it.cluster.wait(agent.drain({ deadline: "10min" }));
+    await it.watch(240);
+    const moved = it.tasks("./serve").filter((task) => task.agent !== before[0].agent);
+    expect({
+      planned: !services.some((it) => it.is_stranded || (it.action === "move" && it.disrupted)),
+      happened: moved.length === before.length,
+    }).toEqual({ planned: moves, happened: moves });
+    if (moves) expect(services[0].message).toMatch(/preempts/);
+    expect(JSON.stringify(services)).not.toMatch(/\bml\b|train/);
+  });
+
+  test("keeps the constraints that count instances", async () => {
+    const constraints = [["rack", "UNIQUE"]];
+    const it = await crowded({ instances: 2, lines: PRIORITY, constraints });
+    for (const { agent } of it.tasks("./serve")) {
+      const plan = await it.cluster.wait(it.services.drainPlan([it.cluster.agent(agent).id]));
+      expect(plan.services[0].disrupted).toBe(agent === "c");
+    }
+  });
+
+  test("lets a retirement through once its advice is followed", async () => {
+    const it = await crowded({ instances: 6 });
+    const retire = () => it.cluster.cli("agent retire a --yes", { within: "2h" });
+    await it.follow(await retire().catch(({ message }) => message.replace(/\s+/g, " ")));
+    await retire();
+    expect(it.tasks("./serve").length).toBe(6);
+  });
+});
+
+test("a forecast changes nothing, whatever its claims", async () => {
+  const it = await crowded({ lines: GUARANTEE });
+  const ask = async (fields, rest) => {
+    const claim = { id: "x", role: "shop", resources: SLOT, ...fields };
+    const question = { services: [{ claim, ...rest }] };
+    const { services } = await it.cluster.wait(it.cluster.operator.allocation.whatIf(question));
+    return services[0].agents?.length ?? 0;
+  };
+  expect(await ask({ count: 10_000 })).toBe(6);
+  expect(await ask({ count: 10_000, resources: { disk: 0.001 } })).toBe(1_000);
+  expect(await ask({ count: 6, per_agent: 1 })).toBe(3);
+  expect(await ask({ count: 4, together: true, ports: [0] })).toBe(4);
+  expect(await ask({ resources: { unknown: 1, gpus: 1 }, agents: ["none"] })).toBe(0);
+  const replaces = ["none", it.tasks("./serve")[0].id];
+  expect(await ask({ count: 9 }, { replaces: [...replaces, ...replaces] })).toBe(7);
+  await it.cluster.cli("quota remove shop");
+  expect(await ask({ role: "new/team" }, { replaces, stops_first: true })).toBe(0);
+  expect([await it.watch(60), it.tasks("./train", "killed")]).toEqual([1, []]);
+});
+
+test.each([[{ persistent: { size: 10 } }], [{ shared: { name: "data", size: 10 } }]])(
+  "the volume %j moves by preemption, once the advice is followed",
+  async (kind) => {
+    const volumes = [{ containerPath: "data", mode: "RW", ...kind }];
+    const it = await crowded({ names: ["app/db"], container: { type: "MESOS", volumes } });
+    const [{ agent }] = it.tasks("./serve");
+    await it.cluster.cli(`agent deactivate ${agent}`);
+    // Simulated agents cannot copy volumes.
+    const replacement = { service: "/app/db", agent: "auto", fill: (to) => to.stopWriters() };
+    const { operator } = it.cluster;
+    const move = () => it.cluster.wait(replaceVolumes({ operator }, replacement), { within: "1h" });
+    await it.follow(await move().catch(({ message }) => message));
+    await move();
+    expect(it.tasks("./serve").map((task) => task.agent === agent)).toEqual([false]);
+  },
+);

@@ -1,0 +1,65 @@
+/** Asks the master where instances would start if they preempted what they may. */
+
+import { SchedulerError } from "../../../sdk/error.ts";
+import type { Needs } from "../../../sdk/placement/needs.ts";
+import { claimOf } from "../../core/pending.ts";
+import type { FitContext } from "../../fit/fit.ts";
+import type { InstanceRow } from "../core/rows.ts";
+
+/** What one simulation takes. Further demands get no forecast. */
+const DEMANDS_MAX = 100;
+
+export interface Demand {
+  readonly needs: Needs;
+  readonly count: number;
+  /** As in `Pending`. */
+  readonly reclaims: boolean;
+  readonly agents?: readonly string[] | undefined;
+  readonly avoided?: readonly string[];
+  /** One of these stops after each new instance has started, or with `stopsFirst`, before. */
+  readonly replaces?: readonly InstanceRow[];
+  readonly stopsFirst?: boolean;
+  /** It leaves its room to the demands that follow. */
+  readonly isBrief?: boolean;
+}
+
+export interface Room {
+  /** An agent's id for each instance that would start. */
+  readonly agents: readonly string[];
+  /** The longest notice of the victims. Undefined if nothing is preempted. */
+  readonly noticeMs: number | undefined;
+}
+
+/** The demands compete in order. Empty if no role is preemptible, or the master cannot say. */
+export async function forecast(
+  context: FitContext,
+  demands: readonly Demand[],
+): Promise<ReadonlyMap<Demand | undefined, Room>> {
+  const asked = demands.slice(0, DEMANDS_MAX).flatMap((demand) => {
+    const { avoided = [], replaces = [], ...rest } = demand;
+    const pending = { ...rest, id: "plan", name: "plan", author: {}, sinceMs: 0 };
+    const claim = claimOf(pending, avoided, context.state().session);
+    if (claim === undefined) return [];
+    const service = {
+      claim: { ...claim, count: demand.count },
+      replaces: replaces.flatMap(({ launch }) => launch?.tasks[0]?.id ?? []),
+      stops_first: demand.stopsFirst,
+      is_temporary: demand.isBrief,
+    };
+    return { demand, service };
+  });
+  const rooms = new Map<Demand | undefined, Room>();
+  if (asked.length === 0) return rooms;
+  try {
+    const question = { services: asked.map(({ service }) => service) };
+    const { services = [] } = await context.operator.allocation.whatIf(question);
+    for (const [at, { agents = [], victim_count, notice_seconds }] of services.entries()) {
+      const noticeMs = victim_count > 0 ? notice_seconds * 1_000 : undefined;
+      rooms.set(asked[at]?.demand, { agents, noticeMs });
+    }
+  } catch (error) {
+    // An older master rejects the question, and so does a very large cluster.
+    if (!SchedulerError.is(error)) throw error;
+  }
+  return rooms;
+}

@@ -1,0 +1,126 @@
+/**
+ * Predicts how a rollout gets its first room, in the engine's order (`core/instances/stalls.ts`):
+ * it preempts by priority or guarantee, borrows CPUs, stops instances first, or reclaims.
+ */
+
+import { instancesOf, type RunSpec, scalarsOf } from "../../../protocol/services/run-spec.ts";
+import type { Needs } from "../../../sdk/placement/needs.ts";
+import type { FitCheck } from "../../fit/fit.ts";
+import { type Machine, times } from "../../fit/survey.ts";
+import { homeOf } from "../core/facts/home.ts";
+import { rollingBounds, staysInPlace } from "../core/rows/bounds.ts";
+import { isServing } from "../core/rows/instance-facts.ts";
+import type { InstanceRow } from "../core/rows.ts";
+import { definitionOf, instancesOfService } from "../core/selectors.ts";
+import type { State } from "../core/state.ts";
+import {
+  fitsRoomOf,
+  mayBorrowOnce,
+  quarterOf,
+  stopFirstCount,
+  whenFullOf,
+} from "../model/when-full.ts";
+import type { Demand } from "./forecast.ts";
+import { AGENT_ADVICE } from "./room-advice.ts";
+
+export interface Wish {
+  readonly spec: RunSpec;
+  /** Its running instances are to be replaced, unless they have this `revision`. */
+  readonly restarts: boolean;
+  readonly revision?: InstanceRow["revision"] | undefined;
+  readonly isRollBack?: boolean | undefined;
+  /** Set for a migration or a one-off task: the services whose CPUs it may borrow. */
+  readonly lenders?: readonly string[] | undefined;
+}
+
+/** What a rollout that lacks room does if it preempts nothing. */
+export type Way =
+  | { readonly type: "BORROWS" }
+  | { readonly type: "STOPS_FIRST"; readonly count: number }
+  /** `remedy` is set if preempting other teams would not help. */
+  | { readonly type: "STALLS"; readonly remedy: string | undefined };
+
+export interface Start {
+  readonly way: Way;
+  readonly demand: Demand;
+}
+
+export function launchedOf(state: State, id: string): readonly InstanceRow[] {
+  return instancesOfService(state, id).filter(({ launch }) => launch);
+}
+
+export function outdatedOf(state: State, wish: Wish): readonly InstanceRow[] {
+  return launchedOf(state, wish.spec.id).filter(
+    ({ revision }) => wish.restarts && revision !== wish.revision,
+  );
+}
+
+export function startsBeforeStopping({ spec, isRollBack }: Wish, running: number): boolean {
+  const count = countOf(spec, running);
+  const { minHealthy, maxCapacity } = rollingBounds(spec, { count, isRollBack });
+  return running > 0 && maxCapacity > count && minHealthy >= running;
+}
+
+/** A pool keeps its size during an update. */
+function countOf(spec: RunSpec, running: number): number {
+  return Math.max(instancesOf(spec), Math.min(running, spec.rimrock.pool?.max ?? 0));
+}
+
+/** Undefined if the rollout has the room that it needs beside the running instances. */
+export function startOf(
+  state: State,
+  check: FitCheck,
+  wish: Wish,
+  needs: Needs,
+): Start | undefined {
+  const { spec, lenders } = wish;
+  const [launched, old] = [launchedOf(state, spec.id), outdatedOf(state, wish)];
+  const isBeside = old.length > 0 && startsBeforeStopping(wish, launched.length);
+  if (staysInPlace(spec) || !(isBeside || lenders)) return undefined;
+  const all = countOf(spec, launched.length);
+  const canaries = wish.isRollBack ? 0 : Math.min(spec.rimrock.canaries, all);
+  const makesRoom = lenders ? mayBorrowOnce(spec) : !canaries && whenFullOf(spec) !== "wait";
+  const mayStop =
+    makesRoom &&
+    !lenders &&
+    whenFullOf(spec) === "stop-first" &&
+    old.every((it) => fitsRoomOf(spec, definitionOf(state, it).spec));
+  // Instances that it lacks already count as stopped.
+  const spare = stopFirstCount(spec, all) - (all - launched.length);
+  const stops = mayStop ? (old.some(isServing) ? spare : old.length) : 0;
+  // With room for fewer than a quarter, an update still stops instances to keep its pace.
+  const count = canaries || (stops > 0 ? quarterOf(all) : 1);
+  const homeId = homeOf(state, spec)?.agentId;
+  const isFixed = needs.parts.some(({ ports }) => ports?.some(Boolean));
+  const excluded = new Set([
+    ...(isFixed ? launched.map(({ site }) => site?.agentId) : []),
+    ...(homeId ? check.survey.machines.map(({ id }) => id).filter((id) => id !== homeId) : []),
+  ]);
+  const quota = check.quota.shortage(spec.role, times(scalarsOf(spec), count));
+  if (!quota && !check.placeWithFleets(needs, count, { excluded }).sentence) return undefined;
+  const lending = lenders?.flatMap((id) => launchedOf(state, id)) ?? old;
+  const loans = makesRoom && !quota ? loansOf(state, spec, lending) : new Map();
+  const suits = (it: Machine): boolean => !excluded.has(it.id) && check.matches(it, needs);
+  const way: Way = check.fitsWithLoans(needs, count, { excluded, loans })
+    ? { type: "BORROWS" }
+    : stops > 0
+      ? { type: "STOPS_FIRST", count: stops }
+      : {
+          type: "STALLS",
+          remedy: quota ?? (check.survey.machines.some(suits) ? undefined : AGENT_ADVICE),
+        };
+  const reclaims = way.type === "STALLS" && (makesRoom || canaries > 0 || lenders !== undefined);
+  const agents = homeId ? [homeId] : undefined;
+  return { way, demand: { needs, count, reclaims, agents, isBrief: canaries === 0 } };
+}
+
+/** By agent, the CPUs of each instance that can lend them. */
+function loansOf(state: State, { role }: RunSpec, instances: readonly InstanceRow[]) {
+  const loans = new Map<string, readonly number[]>();
+  for (const instance of instances) {
+    const [{ spec }, id] = [definitionOf(state, instance), instance.site?.agentId ?? ""];
+    if (spec.role === role && !instance.reservation && !spec.rimrock.step)
+      loans.set(id, [...(loans.get(id) ?? []), scalarsOf(spec).cpus ?? 0]);
+  }
+  return loans;
+}
