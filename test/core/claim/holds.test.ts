@@ -20,6 +20,8 @@ test.each<[Partial<sharing.Claim>, string]>([
   [{ role: "bio" }, "not one of the framework's roles"],
   [{ id: "" }, "1 to 512 characters"],
   [{ count: 0 }, "has count 0"],
+  [{ lenders: ["task"] }, "only services can use"],
+  [{ reclaims: true }, "only services can use"],
   [{ per_agent: 0 }, "has per_agent 0"],
   [{ resources: {} }, "asks for no resources"],
   [{ resources: { cpus: -1 } }, "asks for -1 cpus"],

@@ -266,7 +266,7 @@ test.each([[{ persistent: { size: 10 } }], [{ shared: { name: "data", size: 10 }
     const replacement = { service: "/app/db", agent: "auto", fill: (to) => to.stopWriters() };
     const { operator } = it.cluster;
     const move = () => it.cluster.wait(replaceVolumes({ operator }, replacement), { within: "1h" });
-    await it.follow(await move().catch(({ message }) => message));
+    await it.follow(await move().catch(({ message }) => message.split("fair share")[0]));
     await move();
     expect(it.tasks("./serve").map((task) => task.agent === agent)).toEqual([false]);
   },

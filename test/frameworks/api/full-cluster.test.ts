@@ -1,94 +1,6 @@
 /** Deployments beside another team's endless queue. */
-import { describe, expect, onTestFinished, test } from "vitest";
-import { TestCluster } from "../../../agent/testing/index.ts";
-import { HOST_OPTIONS } from "../../../agent/testing/test-world.ts";
-import { checkInvariants } from "../../../worker/core/invariants.ts";
-
-const WEB = { kind: "service", name: "web", role: "shop", cpus: 1, mem: 1_024, ports: ["http"] };
-const BEHAVIORS = {
-  "./migrate": { exits: 0, after: "20s" },
-  "./serve bad": { healthy: false },
-  "./train": { stops: "never" },
-};
-
-/** Each machine has four slots. With `full: "mem"`, the queue uses up the memory too. */
-async function crowded({ full = "cpus", machines = 2, lines = [], web = {}, fileOf = appOf } = {}) {
-  const resources = `cpus:4;mem:${full === "mem" ? 4_096 : 16_384}`;
-  const seen = { master: undefined };
-  const cluster = new TestCluster({
-    agents: Object.fromEntries(Array.from({ length: machines }, (_, n) => [`m${n}`, resources])),
-    [HOST_OPTIONS]: () => ({
-      observeMaster(state) {
-        seen.master = state;
-      },
-    }),
-  });
-  onTestFinished(() => cluster[Symbol.asyncDispose]());
-  cluster.tasks(({ command }) => BEHAVIORS[command] ?? { healthy: "10s" });
-  const ran = (prefix) => cluster.ran().filter(({ command }) => command.startsWith(prefix));
-  const running = (prefix) => ran(prefix).filter(({ state }) => state === "running");
-  const deploy = (version, fields = {}) =>
-    cluster.wait(
-      cluster.operator.services.deploy(fileOf(version, { ...web, ...fields }), {
-        force: true,
-        anyway: true,
-      }),
-    );
-  await cluster.advance("1s");
-  for (const line of lines) await cluster.cli(line);
-  await deploy(1);
-  await cluster.advance("90s");
-  const train = { name: "train", role: "ml", command: "./train", cpus: 1, mem: 1_024 };
-  await cluster.wait(cluster.operator.runs.create({ ...train, instances: 500 }));
-  await cluster.advance("10s");
-  const before = ran("./train").length;
-  /** Returns the fewest healthy instances, and the most of any kind. */
-  async function watch(seconds) {
-    const counts = { fewest: Infinity, most: 0 };
-    for (let left = seconds; left > 0; left--) {
-      await cluster.advance("1s");
-      const all = running("./serve");
-      const since = cluster.connection.clock.now() - 10_000;
-      const healthy = all.filter((it) => it.command !== "./serve bad" && it.startedMs <= since);
-      counts.fewest = Math.min(counts.fewest, healthy.length);
-      counts.most = Math.max(counts.most, all.length);
-      if (left % 5 === 0) expect(checkInvariants(seen.master)).toEqual([]);
-    }
-    return counts;
-  }
-  const rows = () => [...seen.master.tables.task.rows(), ...seen.master.tables.executor.rows()];
-  return {
-    ...{ cluster, deploy, watch, ran, running },
-    versions: () =>
-      running("./serve")
-        .map(({ command }) => command.slice(8))
-        .sort()
-        .join(" "),
-    isOvercommitted: () =>
-      seen.master.tables.agent.rows().some((it) => !seen.master.allocation.free(it)),
-    stopped: () => ran("./train").length - running("./train").length,
-    /** No loan is left, and the queue has neither gained nor lost a task. */
-    expectSettled() {
-      expect(rows().filter(({ loan }) => loan)).toEqual([]);
-      expect([ran("./train").length, running("./train").length]).toEqual([before, before]);
-    },
-  };
-}
-
-function appOf(version, fields) {
-  const healthChecks = [{ path: "/", intervalSeconds: 2, maxConsecutiveFailures: 0 }];
-  return { ...WEB, healthChecks, command: `./serve ${version}`, ...fields };
-}
-
-function podOf(version, fields) {
-  const containerOf = (name, shell) => ({
-    name,
-    exec: { command: { shell } },
-    resources: { cpus: 0.45, mem: 64 },
-  });
-  const containers = [containerOf("main", `./serve ${version}`), containerOf("side", "./side")];
-  return { id: "/web", role: "shop", containers, rimrock: { proofSeconds: 11 }, ...fields };
-}
+import { describe, expect, test } from "vitest";
+import { appOf, crowded, podOf, WEB } from "./crowded.ts";
 
 const times = (count, version) => Array(count).fill(version).join(" ");
 const PREEMPTIBLE = ["role preemptible ml=30s"];
@@ -112,6 +24,32 @@ describe("with free memory", () => {
     await it.watch(40);
     expect(await it.cluster.cli("service list")).toContain("deploying");
     expect(await it.cluster.cli("status")).not.toContain("/web");
+  });
+
+  test("a canary does not borrow", async () => {
+    const it = await crowded();
+    await it.deploy(2, { rimrock: { canaries: 1 } });
+    expect((await it.watch(20)).most).toBe(1);
+  });
+
+  test("two migrations borrow from one instance in turn", async () => {
+    const stepOf = (name) => ({
+      ...WEB,
+      name,
+      ports: undefined,
+      command: "./migrate",
+      rimrock: { step: true },
+    });
+    const fileOf = (version) => [
+      appOf(version, version > 1 && { dependencies: ["/a", "/b"] }),
+      ...(version > 1 ? ["a", "b"].map(stepOf) : []),
+    ];
+    const it = await crowded({ fileOf });
+    await it.deploy(2);
+    await it.watch(15);
+    expect(it.ran("./migrate")).toHaveLength(1);
+    await it.watch(60);
+    expect([it.ran("./migrate").length, it.versions()]).toEqual([2, "2"]);
   });
 
   test("a pod borrows too", async () => {
@@ -162,6 +100,7 @@ describe("with free memory", () => {
     );
     await it.watch(25);
     expect(await it.cluster.cli("why service web")).toMatch(/borrows\s+the\s+CPUs\s+of\s+instance/);
+    expect(await it.metrics()).toMatch(/service_instances_borrowing\{service="\/web".*\} 1/);
     it.cluster.master.restart();
     expect([(await it.watch(40)).fewest, it.versions(), it.ran("./migrate").length]).toEqual([
       1,
@@ -296,12 +235,15 @@ describe("without free memory or quota", () => {
     it.expectSettled();
   });
 
-  test("the only instance is replaced if it is unhealthy", async () => {
+  test.each([
+    ["stop-first", "2"],
+    ["borrow", "1"],
+  ])("with %s, an unhealthy only instance ends as version %s", async (whenFull, version) => {
     const it = await crowded({ full: "mem" });
     it.cluster.task(it.running("./serve")[0].id).setHealthy(false);
-    await it.deploy(2);
+    await it.deploy(2, { rimrock: { whenFull } });
     await it.watch(70);
-    expect(it.versions()).toBe("2");
+    expect(it.versions()).toBe(version);
   });
 
   test("the only instance is not replaced while it is unreachable", async () => {
@@ -317,6 +259,19 @@ describe("without free memory or quota", () => {
     await it.cluster.until(() => it.running("./serve 2").length > 0);
     it.cluster.task(it.running("./serve 2")[0].id).exit(1);
     expect([(await it.watch(90)).fewest, it.versions()]).toEqual([3, times(4, 2)]);
+  });
+
+  test("the second crash of a version that was healthy ends the stopping", async () => {
+    const it = await crowded({ full: "mem", machines: 3, web: { instances: 7 } });
+    it.cluster.tasks(() => ({ healthy: "10s", exits: 1, after: "40s" }));
+    await it.deploy(2);
+    await it.cluster.until(() => it.ran("./serve 2").length - it.running("./serve 2").length > 1, {
+      within: "3min",
+    });
+    await it.cluster.advance("5s");
+    const left = it.running("./serve 1").length;
+    await it.cluster.advance("4min");
+    expect([left > 0, it.running("./serve 1").length]).toEqual([true, left]);
   });
 
   test("an outage of the master does not count as a wait for room", async () => {
@@ -387,6 +342,7 @@ describe("what needs new room", () => {
       4,
       (it) => it.deploy(2, { rimrock: { canaries: 1 } }),
     ],
+    ["an update that scales up", 1, (it) => it.deploy(2, { instances: 2 })],
     ["a scale-up", 1, (it) => it.deploy(1, { instances: 2 })],
   ])("%s preempts nothing", async (_, instances, act) => {
     const it = await crowded({ full: "mem", web: { instances }, lines: PREEMPTIBLE });
@@ -420,6 +376,29 @@ describe("what needs new room", () => {
     await it.cluster.wait(agentOf(it).drain({ deadline: "10min" }));
     await it.watch(150);
     expect([it.ran("./serve").length, it.stopped()]).toEqual([2, 1]);
+  });
+
+  test("a drain that has moved one instance still preempts for the next", async () => {
+    const it = await crowded({ machines: 4, web: { instances: 5 } });
+    const agents = it.running("./serve").map(({ agent }) => agent);
+    const drained = agents.find((name, at) => agents.indexOf(name) !== at);
+    await it.cluster.wait(it.cluster.agent(drained).drain({ deadline: "30min" }));
+    await it.cluster.advance("2s");
+    it.cluster.task(it.running("./train").find(({ agent }) => agent !== drained).id).exit(0);
+    await it.cluster.advance("17min");
+    await it.cluster.cli(PREEMPTIBLE[0]);
+    await it.cluster.advance("100s");
+    expect(it.running("./serve").filter(({ agent }) => agent !== drained)).toHaveLength(5);
+  });
+
+  test("a scale-up preempts nothing while a replaced instance is unreachable", async () => {
+    const web = { unreachableStrategy: { inactiveAfterSeconds: 0, expungeAfterSeconds: 3_600 } };
+    const it = await crowded({ machines: 3, lines: PREEMPTIBLE, web });
+    agentOf(it).kill();
+    await it.cluster.advance("200s");
+    await it.deploy(1, { instances: 4 });
+    await it.cluster.advance("200s");
+    expect(it.ran("./serve")).toHaveLength(2);
   });
 
   test("an update that preempts by priority waits for its victims", async () => {

@@ -160,7 +160,7 @@ export function fleetDue(turn: Turn, fleet: FleetRow): void {
   if (machines.some(({ phase }) => phase.state !== "OFF")) return;
   for (const machine of machines) removeMachine(turn, machine);
   tables.fleet.delete(fleet.name);
-  if (tables.fleet.size > 0) return;
-  for (const row of tables.demand.rows()) tables.demand.delete(keyOf.demand(row));
+  if (tables.fleet.size === 0)
+    for (const row of tables.demand.rows()) tables.demand.delete(keyOf.demand(row));
   reportFleets(turn);
 }

@@ -1,6 +1,7 @@
 /**
  * Reports to the built-in frameworks whether fleets exist, since only then they send demand. A
  * subscription begins without fleets, so it corrects a lost message, and most clusters send none.
+ * The services also learn the longest start time, for their deadlines.
  */
 
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
@@ -18,7 +19,7 @@ import type { MasterState } from "../state/state.ts";
 import { sendEvent, type Turn } from "../state/turn.ts";
 import { sendPeopleTerms } from "./built-in.ts";
 
-/** Call this after a fleet was added or changed, and after the last one was removed. */
+/** Call this after a fleet was added, changed or removed. */
 export function reportFleets(turn: Turn): void {
   for (const framework of turn.state.tables.framework.values()) reportFleetsTo(turn, framework);
 }

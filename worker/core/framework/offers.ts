@@ -22,10 +22,10 @@ import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { common } from "../../resources/algebra.ts";
 import { pooled } from "../../resources/shared.ts";
 import { err, ok, type Result } from "../../std/result.ts";
-import { beginLoan } from "../claim/cpu-loans.ts";
 import { authorInRole } from "../facts/authors.ts";
 import { hasCapability } from "../facts/framework.ts";
 import { withLoan } from "../facts/task.ts";
+import { beginLoan } from "../offer/loan.ts";
 import { noteAnswer, type Pool } from "../offer/offer.ts";
 import {
   addFilter,

@@ -124,7 +124,8 @@ function watchOf({ operator }: CommandContext, name: string, claimId?: string) {
     found: (task: TaskRecord) => Promise<T | undefined>,
     signal = new AbortController().signal,
   ): Promise<T> => {
-    let endMs = clock.now() + ONE_OFF_WAIT_MS;
+    const sinceMs = clock.now();
+    let endMs = sinceMs + ONE_OFF_WAIT_MS;
     for (let ms = POLL_MS.initial; ; ms = Math.min(1.2 * ms, POLL_MS.max)) {
       const [task] = (await records.search("tasks", { name }, { signal })).tasks;
       const result = task && (await found(task));
@@ -132,7 +133,7 @@ function watchOf({ operator }: CommandContext, name: string, claimId?: string) {
       if (!task && clock.now() > endMs && (await isWaiting())) endMs = clock.now();
       if (!task && clock.now() > endMs + 5 * POLL_MS.max)
         noStatus(
-          `no agent had room for the task within ${ONE_OFF_WAIT_MS / 1_000} s; see: rimrock status`,
+          `no agent had room for the task within ${Math.round((endMs - sinceMs) / 1_000)} s; see: rimrock status`,
         );
       await sleep(clock, ms, signal);
     }

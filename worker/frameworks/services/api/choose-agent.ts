@@ -65,10 +65,8 @@ export async function chooseAgent(
     );
   const best = suitable.find(hasRoom);
   if (best) return best.id;
-  // A fair share is not enough: the services do not reclaim room when they follow their volumes.
-  const reclaims = false;
   const demands = [suitable.filter((it) => membersOn(it) === 0), suitable].map((some) => ({
-    ...{ needs, count: 1, reclaims, isBrief: true },
+    ...{ needs, count: 1, reclaims: true, isBrief: true },
     agents: some.map(({ id }) => id),
   }));
   const [freed] = [...(await forecast(visit, demands)).values()].flatMap((it) => it.agents);
@@ -76,7 +74,7 @@ export async function chooseAgent(
   const { roles } = await visit.operator.records.read("GET /roles", {});
   const advice =
     suitable.length > 0
-      ? `${roomAdvice(roles, { role: spec.role, reclaims })} To wait for room on an agent, choose it with --agent.`
+      ? `${roomAdvice(roles, { role: spec.role, reclaims: true })} To wait for room on an agent, choose it with --agent.`
       : "Add one, or choose one with --agent.";
   return refuse(
     409,

@@ -30,6 +30,7 @@ import { isRequiredTo } from "./facts/dependents.ts";
 import { crashLoopText } from "./instances/backoff.ts";
 import { endLoans } from "./instances/loans.ts";
 import { move } from "./instances/moves.ts";
+import { reviewHadCount } from "./instances/reclaiming.ts";
 import { announceRecovery, recoveryMsOf, resolveFailure } from "./instances/recovery.ts";
 import { policyTimesOf, setRestartPolicies } from "./instances/restart-policies.ts";
 import { replace, updateInPlace } from "./instances/rolling.ts";
@@ -64,6 +65,7 @@ export function converge(turn: Turn, serviceId: string): void {
   for (const stage of [
     recordSeeds,
     awaitDependencies,
+    reviewHadCount,
     tendAll,
     announceStuck,
     detachUnusable,

@@ -124,7 +124,9 @@ export interface TargetRow extends Row {
   readonly fleetSite?: Site | undefined;
   readonly want?: Want | undefined;
   readonly kept?: Kept | undefined;
-  /** For a one-off task: how long it waits, because tasks are being preempted for it. */
+  /** The instance count before an agent's loss, a drain or a move; the limit for reclaiming. */
+  readonly hadCount?: number | undefined;
+  /** For a one-off task: until when it waits, because tasks are being preempted for it. */
   readonly preemptsUntilMs?: number | undefined;
   /** Since when it has had instances left to launch. */
   readonly queuedMs?: number | undefined;
@@ -291,7 +293,7 @@ export interface InstanceRow extends Row, RenameHistory {
   readonly isDrained?: boolean | undefined;
   /** After a failure of an old revision, which does not share the backoff. */
   readonly retryMs?: number | undefined;
-  /** It has crashed during an update. Until then, no new instance takes its kept room. */
+  /** It has worked, then crashed during an update. Until then, no new instance takes its room. */
   readonly keepsRoomMs?: number | undefined;
   /** Until then, this replacement waits for the unreachable instances of its service. */
   readonly deferredUntilMs?: number | undefined;
@@ -474,7 +476,6 @@ export interface MaintenanceRow extends Closure, Row {
   readonly agentId: string;
   /** `fromMs` has passed, so instances leave the agent. */
   readonly isClosed: boolean;
-  readonly closedMs?: number | undefined;
   /** The agent is being drained, so the instances that cannot move are stopped. */
   readonly isDrain?: boolean | undefined;
   /** The drain waits for jobs and runs, which may need the instances that stay in place. */

@@ -189,7 +189,7 @@ function endLaunch(
   }
 }
 
-/** Whether it has worked during this rollout, and can be expected to start again. */
+/** Whether it has worked before, and can be expected to start again. */
 function keepsRoom({ state }: Turn, instance: InstanceRow, status: mesos.TaskStatus): boolean {
   const hasWorked = instance.launch?.isProved || instance.keepsRoomMs !== undefined;
   const cannotStart =

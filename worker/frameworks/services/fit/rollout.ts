@@ -18,6 +18,7 @@ import {
   mayBorrowOnce,
   quarterOf,
   stopFirstCount,
+  stopsInTime,
   whenFullOf,
 } from "../model/when-full.ts";
 import type { Demand } from "./forecast.ts";
@@ -99,7 +100,8 @@ export function startOf(
   const quota = check.quota.shortage(spec.role, times(scalarsOf(spec), count));
   if (!quota && !check.placeWithFleets(needs, count, { excluded }).sentence) return undefined;
   const lending = lenders?.flatMap((id) => launchedOf(state, id)) ?? old;
-  const loans = makesRoom && !quota ? loansOf(state, spec, lending) : new Map();
+  const loans =
+    makesRoom && !quota && stopsInTime(spec) ? loansOf(state, spec, lending) : new Map();
   const suits = (it: Machine): boolean => !excluded.has(it.id) && check.matches(it, needs);
   const way: Way = check.fitsWithLoans(needs, count, { excluded, loans })
     ? { type: "BORROWS" }
@@ -119,7 +121,7 @@ function loansOf(state: State, { role }: RunSpec, instances: readonly InstanceRo
   const loans = new Map<string, readonly number[]>();
   for (const instance of instances) {
     const [{ spec }, id] = [definitionOf(state, instance), instance.site?.agentId ?? ""];
-    if (spec.role === role && !instance.reservation && !spec.rimrock.step)
+    if (spec.role === role && !instance.reservation && !spec.rimrock.step && stopsInTime(spec))
       loans.set(id, [...(loans.get(id) ?? []), scalarsOf(spec).cpus ?? 0]);
   }
   return loans;

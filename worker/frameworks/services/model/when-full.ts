@@ -1,7 +1,7 @@
 /** What a definition lets an update do on a full cluster. The engine and its plans share this. */
 
 import type { RimrockOptions } from "../../../protocol/services/policies.ts";
-import { type RunSpec, schedulingOf } from "../../../protocol/services/run-spec.ts";
+import { isPod, type RunSpec, schedulingOf } from "../../../protocol/services/run-spec.ts";
 import { type Needs, totalScalars } from "../../../sdk/placement/needs.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import { needsOf } from "./needs.ts";
@@ -20,9 +20,17 @@ export function whenFullOf(spec: RunSpec): WhenFull {
   return deadlineSeconds === 0 ? "wait" : (whenFull ?? (startsFirst(spec) ? "borrow" : "wait"));
 }
 
-/** For a step or a Compose migration. Only its deadline may end its loan, since it runs once. */
+/** For a step or a Compose migration. It runs once, so its loan must last until its deadline. */
 export function mayBorrowOnce({ rimrock: { whenFull, deadlineSeconds } }: RunSpec): boolean {
   return whenFull !== "wait" && deadlineSeconds > 0 && deadlineSeconds * 1_000 <= LOAN_MAX_MS;
+}
+
+/** A loan goes on through the grace period of the instance that stops. */
+export function stopsInTime(spec: RunSpec): boolean {
+  const periods = isPod(spec)
+    ? spec.containers.map(({ lifecycle }) => lifecycle?.killGracePeriodSeconds)
+    : [spec.taskKillGracePeriodSeconds];
+  return periods.every((seconds = 0) => seconds * 1_000 <= LOAN_MAX_MS);
 }
 
 /** How many instances borrow, or stop first, at a time. */

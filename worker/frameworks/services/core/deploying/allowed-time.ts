@@ -35,7 +35,7 @@ export function allowedMsOf(
   const seconds = roundsOf(spec, count) * roundSeconds + state.session.fleetStartSeconds;
   const allowedMs = baseMs + Math.floor(seconds / 60) * 60_000;
   if (allowedMs <= LOAN_MAX_MS) return allowedMs;
-  // Only its deadline ends a migration's loan.
+  // With a later deadline, a migration could not borrow (`mayBorrowOnce`).
   if (step || isRequiredTo(state, spec.id, "completed")) return LOAN_MAX_MS;
   return Math.min(allowedMs, ALLOWED_MAX_MS);
 }

@@ -6,7 +6,7 @@
  * instance that crashes borrows them back, and ending a loan means stopping one of the two.
  */
 
-import { isPod, type RunSpec, scalarsOf } from "../../../../protocol/services/run-spec.ts";
+import { type RunSpec, scalarsOf } from "../../../../protocol/services/run-spec.ts";
 import { isTerminal } from "../../../../protocol/task-state.ts";
 import { defined } from "../../../../std/assert.ts";
 import type { Pending } from "../../../core/pending.ts";
@@ -18,6 +18,7 @@ import {
   LOAN_MAX_MS,
   mayBorrowOnce,
   quarterOf,
+  stopsInTime,
   whenFullOf,
 } from "../../model/when-full.ts";
 import { isRequiredTo } from "../facts/dependents.ts";
@@ -111,14 +112,6 @@ export function lendersFor(
   return count > 0 && lenders.length > 0 ? { count, lenders } : undefined;
 }
 
-/** A loan goes on through the grace period of the instance that stops. */
-function stopsInTime(spec: RunSpec): boolean {
-  const periods = isPod(spec)
-    ? spec.containers.map(({ lifecycle }) => lifecycle?.killGracePeriodSeconds)
-    : [spec.taskKillGracePeriodSeconds];
-  return periods.every((seconds = 0) => seconds * 1_000 <= LOAN_MAX_MS);
-}
-
 function candidatesFor(
   state: State,
   { definition, fresh, old }: Replicas,
@@ -146,7 +139,7 @@ export function endLoans(turn: Turn, replicas: Replicas): void {
     const stopping = (pair ?? [borrower]).find(({ launch }) => launch?.stop);
     if (stopping) limitDrain(turn, stopping, endsMs);
     else if (pair) settlePair(turn, replicas, pair, { isOverdue: nowMs >= endsMs });
-    // A migration may have run in part, so its end must count as a failure.
+    // Kill it without `retire`, so that a partial migration counts as failed.
     else if (nowMs >= endsMs || !makesRoom(state, replicas))
       for (const { id } of borrower.launch?.tasks ?? []) state.session.ledger.kill(id);
   }

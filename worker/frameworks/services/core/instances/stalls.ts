@@ -7,11 +7,9 @@ import { type PreemptionNotice, serviceOfClaim } from "../../../../protocol/clai
 import { ONE_OFF_WAIT_MS } from "../../../../protocol/services/one-off.ts";
 import { decodeUtf8 } from "../../../../protocol/wire/utf8.ts";
 import { defined } from "../../../../std/assert.ts";
-import { least } from "../../../../std/least.ts";
 import { isSameJson } from "../../../../std/plain-json.ts";
 import {
   fitsRoomOf,
-  mayBorrowOnce,
   quarterOf,
   STOP_FIRST_AFTER_MS,
   stopFirstCount,
@@ -22,7 +20,7 @@ import { placeableOf, type Replicas } from "../lifecycle/replicas.ts";
 import { healthOf, isRunning, isServing, isWaiting } from "../rows/instance-facts.ts";
 import type { RoomSearch, Stall } from "../rows/room.ts";
 import type { InstanceRow, Rollout } from "../rows.ts";
-import { definitionAt, isInformed, rowsOf } from "../selectors.ts";
+import { definitionAt, isInformed } from "../selectors.ts";
 import { CONTACT_KEY, type State } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import { borrowMsOf, isMigration, loansOf, makesRoom, returnMsOf } from "./loans.ts";
@@ -67,14 +65,14 @@ export function isAdvancing(state: State, replicas: Replicas): boolean {
 }
 
 /** How many replacements have room: their new instance is starting, or their old one stopping. */
-function underWay({ definition, pending, leaving }: Replicas): number {
+export function underWay({ definition, pending, leaving }: Replicas): number {
   const starting = pending.filter((it) => it.launch && it.revision === definition.revision);
   return starting.length + leaving.length;
 }
 
 function makeRoom(turn: Turn, replicas: Replicas, { startedMs, stopsFirst }: Rollout): RoomSearch {
   const { state } = turn;
-  const { target, definition, all, old } = replicas;
+  const { target, definition, all, active, old } = replicas;
   const { spec } = definition;
   if (whenFullOf(spec) === "stop-first" && mayStopOld(state, replicas)) {
     const broken = old.find((it) => isBroken(it, startedMs));
@@ -86,11 +84,12 @@ function makeRoom(turn: Turn, replicas: Replicas, { startedMs, stopsFirst }: Rol
     if (count > 0 && !stopsFirst) return { stall: undefined, stopsFirst: count };
   }
   // Further instances are a scale-up, which waits like any new work.
-  const isReplacing = old.length > 0 || isMigration(state, definition);
+  const hasAll = active.filter(({ incarnation }) => incarnation > 0).length >= target.count;
+  const isReplacing = (old.length > 0 && hasAll) || isMigration(state, definition);
   return isReplacing && underWay(replicas) === 0 ? { reclaims: true } : {};
 }
 
-/** One that is unreachable, still starting, or back from a crash may be about to serve. */
+/** Excludes instances that may soon serve: unreachable, still starting, or back from a crash. */
 function isBroken(instance: InstanceRow, updatedMs: number): boolean {
   const { isProved, stagedMs = Infinity } = instance.launch ?? {};
   return isRunning(instance) && stagedMs < updatedMs && (isProved || healthOf(instance) === false);
@@ -99,9 +98,13 @@ function isBroken(instance: InstanceRow, updatedMs: number): boolean {
 /** Whether the new version is not failing, and gets the room of any old instance that stops. */
 function mayStopOld(
   state: State,
-  { target, definition, old, pending, displaced }: Replicas,
+  { target, definition, old, fresh, pending, displaced }: Replicas,
 ): boolean {
-  const isFailing = pending.some((it) => it.failures?.revision === definition.revision);
+  const failuresOf = ({ failures }: InstanceRow): number =>
+    failures?.revision === definition.revision ? failures.count : 0;
+  // One crash may be an accident, so the update goes on once that instance is ready again.
+  const isFailing =
+    pending.some(failuresOf) || fresh.reduce((sum, it) => sum + failuresOf(it), 0) > 1;
   if (isFailing || displaced.size > 0) return false;
   return [...new Set(old.map(({ version }) => version))].every((version) =>
     fitsRoomOf(definition.spec, definitionAt(state, target.id, version).spec),
@@ -117,45 +120,14 @@ export function stoppedFirst(state: State, replicas: Replicas): number {
   return Math.min(count, stopFirstCount(definition.spec, target.count));
 }
 
-/** For how many instances like this waiting one the service needs room that it cannot make. */
-export function reclaimedCount(state: State, replicas: Replicas, instance: InstanceRow): number {
-  const { target, definition, active, pending, displaced, unreachable } = replicas;
-  const { count, rollout, kept } = target;
-  const { spec } = definition;
-  if (definition.oneOffOf || (spec.rimrock.step && !mayBorrowOnce(spec))) return 1;
-  if (spec.rimrock.everyAgent) return 0;
-  const hasRoom = (it: InstanceRow): boolean => it.launch !== undefined && !displaced.has(it);
-  const starting = pending.filter(hasRoom).length;
-  // A service that is short of instances keeps the displaced ones beside their successors.
-  const closures = [...displaced].flatMap(({ site }) => [
-    ...state.index.closuresOfAgent.get(site?.agentId ?? ""),
-  ]);
-  const closedMs = least(rowsOf(state.maintenance, closures).map((it) => it.closedMs)) ?? Infinity;
-  const moved = active.filter(
-    (it) => hasRoom(it) && it.incarnation === 1 && (it.launch?.stagedMs ?? 0) >= closedMs,
-  );
-  // Witnesses report a dead machine before the master does.
-  const lost = kept?.hadCount
-    ? Math.min(count, kept.hadCount) - active.filter(hasRoom).length
-    : unreachable - starting;
-  // An update preempts for a few instances, and then goes on in the room of the old ones.
-  const updated =
-    rollout?.canaries ?? (rollout?.reclaims ? quarterOf(count) - underWay(replicas) : 0);
-  return Math.max(
-    0,
-    lost,
-    displaced.size - Math.max(starting, moved.length),
-    instance.revision === definition.revision ? updated : 0,
-  );
-}
-
 /** A one-off task waits for its victims. So does a rollout, for up to half its remaining time. */
 export function hearPreemption({ state, dirty, nowMs }: Turn, data: Uint8Array): void {
   const text = defined(decodeUtf8(data), "the master sends UTF-8");
   const { claimId, endsMs }: PreemptionNotice = JSON.parse(text);
   const target = state.targets.get(serviceOfClaim(claimId));
+  const preemptsUntilMs = Math.max(endsMs + ONE_OFF_WAIT_MS, target?.preemptsUntilMs ?? 0);
   if (target && definitionAt(state, target.id, target.version).oneOffOf)
-    state.targets.put({ ...target, preemptsUntilMs: endsMs + ONE_OFF_WAIT_MS });
+    state.targets.put({ ...target, preemptsUntilMs });
   if (!target?.rollout?.deadlineMs || endsMs > (nowMs + target.rollout.deadlineMs) / 2) return;
   const stall = { state: "PREEMPTING", untilMs: endsMs + SLACK_MS } as const;
   state.targets.put({ ...target, rollout: { ...target.rollout, stall } });

@@ -16,7 +16,7 @@ import { findStandalone } from "../facts/copies.ts";
 import { isTied, projectNeeds, tiedServices } from "../facts/home.ts";
 import { delayedUntilMs } from "../facts/queue.ts";
 import { keptRoomTakers, lendersFor, makesRoom } from "../instances/loans.ts";
-import { reclaimedCount } from "../instances/stalls.ts";
+import { reclaimedCount } from "../instances/reclaiming.ts";
 import { launchMsOf, placeableOf, type Replicas, replicasOf } from "../lifecycle/replicas.ts";
 import type { Definition, InstanceRow } from "../rows.ts";
 import { agentOf, definitionAt, ownedOf, rowsOf } from "../selectors.ts";
@@ -91,7 +91,7 @@ function pendingVolumes(state: State): readonly Pending[] {
       count: 1,
       agents: [agentId],
       author: pending.author,
-      reclaims: pending.room !== undefined,
+      reclaims: true,
       claimAfterMs: CLAIM_AFTER_MS,
       sinceMs,
     };
@@ -163,7 +163,7 @@ function pendingOf(
   const homeId =
     replicas.home?.agentId ?? (isKept ? keptHomeOf(state, replicas)?.agentId : undefined);
   const [one, scalars] = [oneInstanceOf(definition), unprotectedOf(first)];
-  const reclaimed = isDemand ? 0 : reclaimedCount(state, replicas, first);
+  const reclaimed = isDemand ? 0 : reclaimedCount(replicas, first);
   return {
     ...one,
     ...(!isDemand && { loans: lendersFor(state, replicas, first), reclaims: reclaimed > 0 }),

@@ -20,7 +20,9 @@ import type { Site } from "../../../../sdk/placement/site.ts";
 import { parseTaskId } from "../../model/ids.ts";
 import { needsOf } from "../../model/needs.ts";
 import { isTied, possibleAgents } from "../facts/home.ts";
+import { pausedUntilMs } from "../facts/writers.ts";
 import { loanOf } from "../instances/loans.ts";
+import { launchedCount } from "../instances/reclaiming.ts";
 import type { Replicas } from "../lifecycle/replicas.ts";
 import { reserves } from "../rows/bounds.ts";
 import { isWaiting } from "../rows/instance-facts.ts";
@@ -53,16 +55,11 @@ export function noteEnd(turn: Turn, status: mesos.TaskStatus): void {
   const forMs = isLost ? KEPT_MAX_MS : KEPT_MS;
   const isDrained =
     status.reason === "REASON_AGENT_DRAINING" || state.index.closuresOfAgent.has(agent_id.value);
-  const had = isLost || isDrained ? launchedCount(state, serviceId) : 0;
-  const hadCount = Math.max(had, target.kept?.hadCount ?? 0) || undefined;
-  const where = { role: spec.role, agentId: agent_id.value, hadCount };
-  if (!spec.rimrock.step) keepFrom(turn, serviceId, where, forMs);
-}
-
-function launchedCount(state: State, serviceId: string): number {
-  return instancesOfService(state, serviceId).filter(
-    ({ goal, launch, lostSinceMs }) => goal === "RUNNING" && launch && lostSinceMs === undefined,
-  ).length;
+  const isPaused = instance && pausedUntilMs(state, instance) > turn.nowMs;
+  if (spec.rimrock.step) return;
+  if ((isLost || isDrained || isPaused) && target.hadCount === undefined)
+    state.targets.put({ ...target, hadCount: launchedCount(instancesOfService(state, serviceId)) });
+  keepFrom(turn, serviceId, { role: spec.role, agentId: agent_id.value }, forMs);
 }
 
 export function withUnprotected(
@@ -105,7 +102,7 @@ export function noteInvitation(
 function keepFrom(
   turn: Turn,
   id: string,
-  where: Pick<Kept, "role" | "agentId" | "hadCount">,
+  where: Pick<Kept, "role" | "agentId">,
   forMs: number,
 ): void {
   const { state, nowMs, dirty } = turn;

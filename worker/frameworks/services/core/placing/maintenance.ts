@@ -52,7 +52,7 @@ export function followSchedule(turn: Turn): void {
     const row = maintenance.get(index.maintenanceTimers.takeDue(turn.nowMs) ?? "");
     if (row === undefined) return;
     if (row.isClosed) answer(turn, row);
-    else markServices(turn, maintenance.put({ ...row, isClosed: true, closedMs: turn.nowMs }));
+    else markServices(turn, maintenance.put({ ...row, isClosed: true }));
   }
 }
 

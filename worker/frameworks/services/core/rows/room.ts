@@ -9,8 +9,6 @@ export interface Kept {
   readonly untilMs: number;
   /** The most that the service can use. Absent until the service was looked at again. */
   readonly resources?: Readonly<Record<string, number>> | undefined;
-  /** How many instances ran when one's agent was lost or drained. It reclaims room up to that. */
-  readonly hadCount?: number | undefined;
 }
 
 /** A rollout lacks room (`instances/stalls.ts`). */

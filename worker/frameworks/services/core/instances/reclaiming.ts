@@ -1,0 +1,42 @@
+/** Which instances may preempt within their team's fair share: replacements, but no scale-ups. */
+
+import { mayBorrowOnce, quarterOf } from "../../model/when-full.ts";
+import type { Replicas } from "../lifecycle/replicas.ts";
+import type { InstanceRow } from "../rows.ts";
+import type { Turn } from "../turn.ts";
+import { underWay } from "./stalls.ts";
+
+/** How many pending instances like this one may preempt other work. */
+export function reclaimedCount(replicas: Replicas, instance: InstanceRow): number {
+  const { spec, oneOffOf, revision } = replicas.definition;
+  const { count, rollout, hadCount } = replicas.target;
+  if (oneOffOf || (spec.rimrock.step && !mayBorrowOnce(spec))) return 1;
+  if (spec.rimrock.everyAgent) return 0;
+  const lost = hadCount ? hadCount - placedCount(replicas) : 0;
+  // An update preempts for a few instances, and then goes on in the room of the old ones.
+  const updated =
+    rollout?.canaries ?? (rollout?.reclaims ? quarterOf(count) - underWay(replicas) : 0);
+  return Math.max(0, lost, instance.revision === revision ? updated : 0);
+}
+
+/** A stage of `converge`. It comes before the stages that remove and replace instances. */
+export function reviewHadCount({ state, dirty }: Turn, replicas: Replicas): void {
+  const { target, definition, all, displaced, unreachable } = replicas;
+  const isLeaving = displaced.size + unreachable > 0 && !definition.spec.rimrock.everyAgent;
+  if (!isLeaving && target.hadCount === undefined) return;
+  const placed = placedCount(replicas);
+  const had = Math.min(target.count, Math.max(placed, target.hadCount ?? launchedCount(all)));
+  const hadCount = isLeaving || placed < had ? had : undefined;
+  if (hadCount === target.hadCount) return;
+  state.targets.put({ ...target, hadCount });
+  dirty.add(target.id);
+}
+
+export function launchedCount(instances: readonly InstanceRow[]): number {
+  return instances.filter(({ goal, launch }) => goal === "RUNNING" && launch).length;
+}
+
+/** How many instances have room that they can keep. */
+function placedCount({ active, displaced }: Replicas): number {
+  return active.filter((it) => it.launch && !displaced.has(it)).length;
+}
