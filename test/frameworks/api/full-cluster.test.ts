@@ -274,6 +274,17 @@ describe("without free memory or quota", () => {
     expect([left > 0, it.running("./serve 1").length]).toEqual([true, left]);
   });
 
+  test("earlier crashes do not hold a rollback up", async () => {
+    const it = await crowded({ full: "mem", machines: 3, web: { instances: 4 } });
+    for (const { id } of it.running("./serve")) it.cluster.task(id).exit(1);
+    await it.cluster.advance("100s");
+    await it.deploy(2);
+    await it.cluster.until(() => it.running("./serve 2").length > 1, { within: "3min" });
+    await it.deploy(1);
+    await it.cluster.advance("2min");
+    expect(it.versions()).toBe(times(4, 1));
+  });
+
   test("an outage of the master does not count as a wait for room", async () => {
     const it = await crowded({ full: "mem", web: { instances: 2 } });
     await it.deploy(2);
@@ -399,6 +410,30 @@ describe("what needs new room", () => {
     await it.deploy(1, { instances: 4 });
     await it.cluster.advance("200s");
     expect(it.ran("./serve")).toHaveLength(2);
+    const stopped = it.stopped();
+    await it.deploy(2, { instances: 4 });
+    await it.cluster.advance("200s");
+    expect(it.stopped()).toBe(stopped);
+  });
+
+  test("an instance that an update stops on a dead machine is replaced", async () => {
+    const web = { instances: 3 };
+    const it = await crowded({ full: "mem", machines: 4, lines: PREEMPTIBLE, web });
+    await it.deploy(2);
+    await it.cluster.advance("40s");
+    agentOf(it).kill();
+    await it.cluster.advance("6min");
+    expect(it.versions()).toBe(times(3, 2));
+  });
+
+  test("a set's member that is replaced by hand preempts", async () => {
+    const web = { instances: 2, rimrock: { set: {} } };
+    const it = await crowded({ machines: 4, lines: PREEMPTIBLE, web });
+    agentOf(it).kill();
+    await it.cluster.advance("4min");
+    await it.cluster.cli("service kill web 0 --replace --yes");
+    await it.cluster.advance("3min");
+    expect(it.ran("./serve")).toHaveLength(3);
   });
 
   test("an update that preempts by priority waits for its victims", async () => {

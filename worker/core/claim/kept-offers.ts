@@ -284,7 +284,9 @@ function freeQuota({ tables, index, claims }: MasterState, key: string): void {
   const capped = index
     .holdsOfClaim(key)
     .find(({ agentId, readyMs }) => readyMs === 0 && claims.capped.has(agentId));
-  for (const row of capped ? index.keptOfClaim(key) : [])
+  // Until the framework has heard of an end, its claim may be for another instance.
+  const requested = index.keptOfClaim(key).filter(({ stage }) => stage.state === "REQUESTED");
+  for (const row of capped ? requested : [])
     if (row.agentId !== capped?.agentId && !row.offerId && !isEmpty(row.resources))
       tables.kept.delete(keyOf.kept(row));
 }

@@ -21,8 +21,11 @@ export function reclaimedCount(replicas: Replicas, instance: InstanceRow): numbe
 
 /** A stage of `converge`. It comes before the stages that remove and replace instances. */
 export function reviewHadCount({ state, dirty }: Turn, replicas: Replicas): void {
-  const { target, definition, all, displaced, unreachable } = replicas;
-  const isLeaving = displaced.size + unreachable > 0 && !definition.spec.rimrock.everyAgent;
+  const { target, definition, all, unsettled, displaced, unreachable } = replicas;
+  // An instance that waits for its agent stays active until the user replaces it.
+  const isAwaiting = unsettled.some((it) => it.goal === "RUNNING" && it.lostSinceMs !== undefined);
+  const isLeaving =
+    (displaced.size + unreachable > 0 || isAwaiting) && !definition.spec.rimrock.everyAgent;
   if (!isLeaving && target.hadCount === undefined) return;
   const placed = placedCount(replicas);
   const had = Math.min(target.count, Math.max(placed, target.hadCount ?? launchedCount(all)));
@@ -32,11 +35,19 @@ export function reviewHadCount({ state, dirty }: Turn, replicas: Replicas): void
   dirty.add(target.id);
 }
 
-export function launchedCount(instances: readonly InstanceRow[]): number {
-  return instances.filter(({ goal, launch }) => goal === "RUNNING" && launch).length;
+/**
+ * A borrower and its lender count once. A stopping instance counts on a lost agent, since its room
+ * was meant for its successor.
+ */
+export function launchedCount(instances: readonly InstanceRow[], lostAgentId?: string): number {
+  const launches = instances
+    .filter(({ goal, site }) => goal === "RUNNING" || site?.agentId === lostAgentId)
+    .flatMap(({ launch }) => launch ?? []);
+  const taskIds = new Set(launches.flatMap(({ tasks }) => tasks.map(({ id }) => id)));
+  return launches.filter(({ lender = "" }) => !taskIds.has(lender)).length;
 }
 
 /** How many instances have room that they can keep. */
 function placedCount({ active, displaced }: Replicas): number {
-  return active.filter((it) => it.launch && !displaced.has(it)).length;
+  return launchedCount(active.filter((it) => !displaced.has(it)));
 }

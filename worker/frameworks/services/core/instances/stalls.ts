@@ -102,9 +102,12 @@ function mayStopOld(
 ): boolean {
   const failuresOf = ({ failures }: InstanceRow): number =>
     failures?.revision === definition.revision ? failures.count : 0;
+  // A rollback keeps instances whose crashes may be months old.
+  const { startedMs = 0 } = target.rollout ?? {};
+  const started = fresh.filter(({ launch }) => launch && launch.stagedMs >= startedMs);
   // One crash may be an accident, so the update goes on once that instance is ready again.
   const isFailing =
-    pending.some(failuresOf) || fresh.reduce((sum, it) => sum + failuresOf(it), 0) > 1;
+    pending.some(failuresOf) || started.reduce((sum, it) => sum + failuresOf(it), 0) > 1;
   if (isFailing || displaced.size > 0) return false;
   return [...new Set(old.map(({ version }) => version))].every((version) =>
     fitsRoomOf(definition.spec, definitionAt(state, target.id, version).spec),

@@ -57,8 +57,11 @@ export function noteEnd(turn: Turn, status: mesos.TaskStatus): void {
     status.reason === "REASON_AGENT_DRAINING" || state.index.closuresOfAgent.has(agent_id.value);
   const isPaused = instance && pausedUntilMs(state, instance) > turn.nowMs;
   if (spec.rimrock.step) return;
-  if ((isLost || isDrained || isPaused) && target.hadCount === undefined)
-    state.targets.put({ ...target, hadCount: launchedCount(instancesOfService(state, serviceId)) });
+  if ((isLost || isDrained || isPaused) && target.hadCount === undefined) {
+    const lostAgentId = isLost ? agent_id.value : undefined;
+    const hadCount = launchedCount(instancesOfService(state, serviceId), lostAgentId);
+    state.targets.put({ ...target, hadCount });
+  }
   keepFrom(turn, serviceId, { role: spec.role, agentId: agent_id.value }, forMs);
 }
 
