@@ -28,7 +28,7 @@ import { unitsIn } from "../preemption/units.ts";
 import { sized } from "../request/size.ts";
 import type { ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
 import { preemptorOf } from "../state/index.ts";
-import type { ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
+import type { ExecutorRow, FrameworkRow, OfferRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
@@ -224,8 +224,22 @@ function mayPreempt(turn: Turn, claim: ClaimRow): boolean {
     (obstacle === undefined || !isFinal(obstacle)) &&
     new Entitlement(state, { ...claim, count: unitOf(claim) }).isPossible() &&
     !awaitsOwnTeam(state, claim) &&
-    [...contendersOf(state)].some(([other]) => other === key)
+    [...contendersOf(state)].some(([other]) => other === key) &&
+    !awaitsContest(turn, claim)
   );
+}
+
+/** Whether a contest offers the claim's framework enough room. A launch on it may end the claim. */
+function awaitsContest({ state, nowMs }: Turn, claim: ClaimRow): boolean {
+  const isEnough = ({ contest, role, agentId, resources }: OfferRow): boolean => {
+    const agent = contest && role === claim.role && state.tables.agent.get(agentId);
+    if (!agent) return false;
+    const fitter = new Fitter(state, claim);
+    return fitter.accepts(agent) && fitter.instancesIn(resources) >= unitOf(claim);
+  };
+  const isAwaiting = state.index.offersOfFramework(claim.frameworkId).some(isEnough);
+  if (isAwaiting) state.claims.reviewPreemptionAt(nowMs + REVIEW_MS);
+  return isAwaiting;
 }
 
 /** If the launch on its kept room is refused, the claim ends, and needs no victims. */
