@@ -7,6 +7,8 @@
  */
 
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
+import type { AgentId } from "../../protocol/ids.ts";
+import { contains } from "../../resources/algebra.ts";
 import { containsQuantities, quantityOf, subtractQuantities } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
@@ -16,6 +18,7 @@ import { isReclaimOnFor, unitOf } from "../facts/claim.ts";
 import { noticeOf } from "../facts/role.ts";
 import { holdsResources, isEndless } from "../facts/task.ts";
 import { backoffOf } from "../offer/backoff.ts";
+import { resourcesOf } from "../offer/loan.ts";
 import {
   announce,
   informService,
@@ -28,7 +31,7 @@ import { unitsIn } from "../preemption/units.ts";
 import { sized } from "../request/size.ts";
 import type { ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
 import { preemptorOf } from "../state/index.ts";
-import type { ExecutorRow, FrameworkRow, OfferRow, TaskRow } from "../state/rows.ts";
+import type { ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
@@ -44,7 +47,8 @@ import {
   roomBy,
 } from "./candidates.ts";
 import { raiseAbove, reviewEntitled } from "./entitled.ts";
-import { claimKeyOf, Fitter, rankOf } from "./openings.ts";
+import { fill } from "./fill.ts";
+import { claimKeyOf, countOf, Fitter, rankOf } from "./openings.ts";
 import { placeClaim, placeResized } from "./place.ts";
 import { updatePlan } from "./plans.ts";
 import { keepPrecedence } from "./precedence.ts";
@@ -148,6 +152,7 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
     for (const task of members) withdrawNotice(turn, task);
   }
   const proposal = isInQueue && mayPreempt(turn, claim) && bestProposal(turn, claim, entitlement);
+  const capped = proposal ? cappedPlacesOf(state, proposal) : [];
   const fresh = proposal ? mark(turn, claim, proposal) : [];
   const resized = defined(state.tables.claim.get(key), "only a framework removes a claim");
   const isFresh = new Set(fresh.map(({ seq }) => seq));
@@ -158,7 +163,8 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
   const revocable = unitsIn(unjustified)
     .filter((members) => members.every((it) => isFresh.has(it.seq) || !isOvertaken(state, it)))
     .flat();
-  const spared = new Set(unneeded(turn, new Fitter(state, resized), revocable));
+  const full = fresh.length > 0 ? capped.filter((id) => fillsAtOnce(turn, key, id)) : [];
+  const spared = new Set(unneeded(turn, new Fitter(state, resized), revocable, full));
   for (const task of spared) {
     if (isFresh.has(task.seq)) state.tables.task.put({ ...task, preemption: undefined });
     else withdrawNotice(turn, task);
@@ -224,22 +230,8 @@ function mayPreempt(turn: Turn, claim: ClaimRow): boolean {
     (obstacle === undefined || !isFinal(obstacle)) &&
     new Entitlement(state, { ...claim, count: unitOf(claim) }).isPossible() &&
     !awaitsOwnTeam(state, claim) &&
-    [...contendersOf(state)].some(([other]) => other === key) &&
-    !awaitsContest(turn, claim)
+    [...contendersOf(state)].some(([other]) => other === key)
   );
-}
-
-/** Whether a contest offers the claim's framework enough room. A launch on it may end the claim. */
-function awaitsContest({ state, nowMs }: Turn, claim: ClaimRow): boolean {
-  const isEnough = ({ contest, role, agentId, resources }: OfferRow): boolean => {
-    const agent = contest && role === claim.role && state.tables.agent.get(agentId);
-    if (!agent) return false;
-    const fitter = new Fitter(state, claim);
-    return fitter.accepts(agent) && fitter.instancesIn(resources) >= unitOf(claim);
-  };
-  const isAwaiting = state.index.offersOfFramework(claim.frameworkId).some(isEnough);
-  if (isAwaiting) state.claims.reviewPreemptionAt(nowMs + REVIEW_MS);
-  return isAwaiting;
 }
 
 /** If the launch on its kept room is refused, the claim ends, and needs no victims. */
@@ -276,6 +268,30 @@ export function keepsDeclining(turn: Turn, claim: ClaimRow): boolean {
     return true;
   }
   return (turn.state.tables.plan.get(keyOf.claim(claim))?.declines ?? 0) >= DECLINES_MAX;
+}
+
+/** The places where an earlier hold may lack quota, and the claim could wait without victims. */
+function cappedPlacesOf(state: MasterState, { claim, choice }: Proposal): readonly AgentId[] {
+  if (claim.together || !state.allocation.hasQuota()) return [];
+  if (state.index.hasVictims(keyOf.claim(claim))) return [];
+  return [...choice.places].flatMap(([id, instances]) => {
+    const agent = state.tables.agent.get(id);
+    // While a contest has the room, no hold is known to lack the quota for it.
+    const isContested = state.index.offersOfAgent(id).some(({ contest }) => contest);
+    if (!agent || !(state.claims.capped.has(agent.id) || isContested)) return [];
+    return countOf(new Fitter(state, claim).openingsOf(agent)) >= instances ? agent.id : [];
+  });
+}
+
+/** Plans count all that an earlier hold wants, but later holds get what it has no quota for. */
+function fillsAtOnce(turn: Turn, key: string, agentId: AgentId): boolean {
+  fill(turn, agentId, new Set());
+  const { claims, index } = turn.state;
+  const hold = index.holdsOfClaim(key).find((it) => it.agentId === agentId);
+  const contested = index.offersOfAgent(agentId).filter(({ contest }) => contest);
+  // A contest may yet give that room to another claim.
+  if (contested.length > 0) claims.reviewPreemptionAt(turn.nowMs + REVIEW_MS);
+  return hold !== undefined && contains(resourcesOf([hold, ...contested]), hold.wanted);
 }
 
 /** Marks the victims and plans the claim on their room. Nobody is told yet. */
@@ -316,7 +332,12 @@ function mark(
 }
 
 /** The victims that the claim's holds would be full without, by the end of the last notice. */
-function unneeded(turn: Turn, fitter: Fitter, victims: readonly TaskRow[]): readonly TaskRow[] {
+function unneeded(
+  turn: Turn,
+  fitter: Fitter,
+  victims: readonly TaskRow[],
+  full: readonly AgentId[],
+): readonly TaskRow[] {
   const { state } = turn;
   const atMs = lastEndOf(victims);
   const size = Object.entries(fitter.shape);
@@ -331,7 +352,7 @@ function unneeded(turn: Turn, fitter: Fitter, victims: readonly TaskRow[]): read
       instances,
       ...size.map(([kind, each]) => Math.floor(quantityOf(room, kind) / each)),
     );
-    if (fitting <= 0) continue;
+    if (fitting <= 0 || full.includes(agentId)) continue;
     slack.set(
       agentId,
       Object.fromEntries(

@@ -128,7 +128,11 @@ export function queueOf(state: MasterState, preemptor?: string): readonly ClaimR
     const urgent = siblings.filter((it) => outranks(state, it.role, claim.role));
     const reclaim = reclaimingOf(state, claim);
     const waits = reclaim && !owed.includes(claim) && isOfLeader(claim);
-    const reclaimsAt = (waits ? undefined : reclaim?.common) ?? reclaimed.get(claim) ?? Infinity;
+    // Once another team's victims have ended, only a right against its siblings may be left.
+    const reclaimsAt = Math.min(
+      (waits ? undefined : reclaim?.common) ?? Infinity,
+      reclaimed.get(claim) ?? Infinity,
+    );
     const position = claims.positions.get(isFirst ? GPUS + client : client) ?? LAST - 1;
     return {
       claim,
