@@ -1,6 +1,7 @@
 /** Team b has a limit of 5 CPUs and a higher priority. Its other work competes for that limit. */
 import { expect, test } from "vitest";
 import { example, notice, priority, quota, submit } from "./examples.ts";
+import { generate } from "./generate.ts";
 import { judge } from "./judge.ts";
 import { play } from "./play.ts";
 import { ENDLESS } from "./scenario.ts";
@@ -164,4 +165,14 @@ test.each([
   );
   // After the third, the first run is at the limit, and later runs wait behind it.
   expect(startsOf("run1").filter((it) => it < 40).length).toBeGreaterThanOrEqual(3);
+});
+
+// The judge of loops tolerates a few needless preemptions.
+test.each([
+  ["an earlier hold lacks quota", 153_356, "run6"],
+  ["a guarantee leaves little headroom", 157_053, "run4"],
+])("an urgent queue preempts only once where %s", async (_, seed, name) => {
+  const { tasks } = await play(generate(seed), 950);
+  const killed = tasks.filter((it) => it.name === name && it.state === "killed");
+  expect([...new Set(killed.map(({ end }) => Math.round(end)))]).toEqual([45]);
 });

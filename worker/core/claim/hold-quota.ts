@@ -11,11 +11,11 @@ import {
 import type { Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { isOwed, unitOf } from "../facts/claim.ts";
-import { outranks } from "../facts/role.ts";
+import { noticeOf, outranks } from "../facts/role.ts";
 import { holdsResources } from "../facts/task.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { claimKey } from "../state/tables.ts";
+import { claimKey, keyOf } from "../state/tables.ts";
 import { Fitter, without } from "./openings.ts";
 import { instancesOf } from "./place.ts";
 import { yieldsQuota } from "./quota.ts";
@@ -140,9 +140,22 @@ export function displacesInVain(
     return isCoveredByQuota(state, it, { count: unitOf(it), horizon });
   };
   if (isCovered(claim, "NOW")) return false;
+  const yields = (it: ClaimRow): boolean =>
+    wouldBePreempted(state, it, claim) &&
+    holds
+      .filter(({ frameworkId, claimId }) => claimKey(frameworkId, claimId) === keyOf.claim(it))
+      .flatMap(({ resources }) => resources.filter(isMetered))
+      .some((held) => yieldsQuota(state, keyOf.claim(it), claim, [held]));
   // If the others lack quota too, only the move can bring enough of it together.
   const others = ready.flatMap((it) => state.tables.claim.get(it) ?? []);
-  return others.some((it) => isCovered(it, "NOW") || isCovered(it, "IN_ORDER"));
+  return others.some((it) => !yields(it) && (isCovered(it, "NOW") || isCovered(it, "IN_ORDER")));
+}
+
+/** Whether a task that `later` started with quota that `claim` lacks would be its next victim. */
+function wouldBePreempted(state: MasterState, later: ClaimRow, claim: ClaimRow): boolean {
+  return (
+    outranks(state, claim.role, later.role) && noticeOf(state.tables.role, later.role) !== undefined
+  );
 }
 
 /** Whether the hold has room for an instance, or for all of its gang's members on the agent. */
@@ -166,7 +179,7 @@ function laterDonors(
       const fitter = new Fitter(state, later);
       const holds = state.index.holdsOfClaim(fitter.key);
       state.claims.work -= holds.length;
-      if (takesAll) return holds;
+      if (takesAll || wouldBePreempted(state, later, claim)) return holds;
       if (later.together) return holds.every((it) => isComplete(fitter, it)) ? [] : holds;
       return holds.filter((it) => !isEmpty(it.resources) && !isComplete(fitter, it));
     });

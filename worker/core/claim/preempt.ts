@@ -54,7 +54,7 @@ import { updatePlan } from "./plans.ts";
 import { keepPrecedence } from "./precedence.ts";
 import { bestProposal } from "./proposal.ts";
 import { isFinal, reclaimingOf } from "./queue.ts";
-import { beyondQuota, quotaShort } from "./quota-victims.ts";
+import { beyondQuota, isCoveredByQuota, quotaShort } from "./quota-victims.ts";
 import type { Proposal } from "./resize.ts";
 import { contendersOf, HOLDING_MAX, RoleCounts } from "./slots.ts";
 import { pass, stayAhead } from "./swap.ts";
@@ -68,8 +68,7 @@ const REVIEWED_TASKS_PER_MS = 20;
 
 /** Schedules a review if the Change may allow a preemption, or make one needless. */
 export function notePreemption({ state }: Turn, { table, key, before, after }: Change): void {
-  const { claims, tables } = state;
-  if (table === "claim" && before === undefined) claims.toPreemptFor.add(key);
+  if (table === "claim" && before === undefined) state.claims.toPreemptFor.add(key);
   // The table name determines the row type.
   const differs = <R>(field: (row: R) => unknown): boolean =>
     !before || !after || field(before as R) !== field(after as R);
@@ -79,8 +78,12 @@ export function notePreemption({ state }: Turn, { table, key, before, after }: C
     (table === "plan" &&
       differs((it: PlanRow) => `${it.obstacle?.type} ${it.pausedMs} ${it.resumesMs}`)) ||
     ["claim", "budget", "kept", "pastUse", "agent", "framework", "executor"].includes(table);
+  if (matters) reviewSoon(state);
+}
+
+function reviewSoon({ claims, tables }: MasterState): void {
   const pauseMs = Math.max(REVIEW_MS, tables.task.size / REVIEWED_TASKS_PER_MS);
-  if (matters) claims.reviewPreemptionAt(Math.ceil(Math.max(0, claims.preemptedMs + pauseMs)));
+  claims.reviewPreemptionAt(Math.ceil(Math.max(0, claims.preemptedMs + pauseMs)));
 }
 
 /** Puts each top-level role's first claims on the agenda, and all that have victims. */
@@ -179,7 +182,7 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
   if (marked.length > 0 && isOwed !== state.tables.plan.get(key)?.isOwed)
     updatePlan(state, resized, { isOwed });
   if (state.claims.passed.size > 0) {
-    if (spared.size < marked.length || (fresh.length === 0 && isPlanned)) {
+    if (spared.size < marked.length || full.length > 0 || (fresh.length === 0 && isPlanned)) {
       raiseAbove(state, claim, state.claims.passed);
       pass(state, key);
     }
@@ -270,15 +273,19 @@ export function keepsDeclining(turn: Turn, claim: ClaimRow): boolean {
   return (turn.state.tables.plan.get(keyOf.claim(claim))?.declines ?? 0) >= DECLINES_MAX;
 }
 
-/** The places where an earlier hold may lack quota, and the claim could wait without victims. */
+/** The places where an earlier hold lacks quota, and the claim could wait without victims. */
 function cappedPlacesOf(state: MasterState, { claim, choice }: Proposal): readonly AgentId[] {
   if (claim.together || !state.allocation.hasQuota()) return [];
-  if (state.index.hasVictims(keyOf.claim(claim))) return [];
+  const key = keyOf.claim(claim);
+  if (state.index.hasVictims(key)) return [];
+  const isCapped = (hold: HoldRow): boolean => {
+    const earlier = state.tables.claim.get(claimKeyOf(hold));
+    if (!earlier || rankOf(state, hold) >= (state.claims.ranks.get(key) ?? 0)) return false;
+    return !isCoveredByQuota(state, earlier, { count: hold.instances, horizon: "NOW" });
+  };
   return [...choice.places].flatMap(([id, instances]) => {
     const agent = state.tables.agent.get(id);
-    // While a contest has the room, no hold is known to lack the quota for it.
-    const isContested = state.index.offersOfAgent(id).some(({ contest }) => contest);
-    if (!agent || !(state.claims.capped.has(agent.id) || isContested)) return [];
+    if (!agent || !state.index.holdsOfAgent(id).some(isCapped)) return [];
     return countOf(new Fitter(state, claim).openingsOf(agent)) >= instances ? agent.id : [];
   });
 }
@@ -286,11 +293,11 @@ function cappedPlacesOf(state: MasterState, { claim, choice }: Proposal): readon
 /** Plans count all that an earlier hold wants, but later holds get what it has no quota for. */
 function fillsAtOnce(turn: Turn, key: string, agentId: AgentId): boolean {
   fill(turn, agentId, new Set());
-  const { claims, index } = turn.state;
+  const { index } = turn.state;
   const hold = index.holdsOfClaim(key).find((it) => it.agentId === agentId);
   const contested = index.offersOfAgent(agentId).filter(({ contest }) => contest);
   // A contest may yet give that room to another claim.
-  if (contested.length > 0) claims.reviewPreemptionAt(turn.nowMs + REVIEW_MS);
+  if (contested.length > 0) reviewSoon(turn.state);
   return hold !== undefined && contains(resourcesOf([hold, ...contested]), hold.wanted);
 }
 

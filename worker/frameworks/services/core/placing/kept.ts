@@ -58,7 +58,7 @@ export function noteEnd(turn: Turn, status: mesos.TaskStatus): void {
   const isPaused = instance && pausedUntilMs(state, instance) > turn.nowMs;
   if (spec.rimrock.step) return;
   if ((isLost || isDrained || isPaused) && target.hadCount === undefined) {
-    const lostAgentId = isLost ? agent_id.value : undefined;
+    const lostAgentId = isLost && target.rollout?.action === "RESTART" ? agent_id.value : undefined;
     const hadCount = launchedCount(instancesOfService(state, serviceId), lostAgentId);
     state.targets.put({ ...target, hadCount });
   }
