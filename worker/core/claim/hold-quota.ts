@@ -140,8 +140,13 @@ export function displacesInVain(
     return isCoveredByQuota(state, it, { count: unitOf(it), horizon });
   };
   if (isCovered(claim, "NOW")) return false;
+  const isWithinLimit = (): boolean =>
+    Object.entries(leftByLimit(state, claim, [], "NOW")).every(
+      ([kind, left]) => left >= quantityOf(claim.resources, kind),
+    );
   const yields = (it: ClaimRow): boolean =>
     wouldBePreempted(state, it, claim) &&
+    isWithinLimit() &&
     holds
       .filter(({ frameworkId, claimId }) => claimKey(frameworkId, claimId) === keyOf.claim(it))
       .flatMap(({ resources }) => resources.filter(isMetered))
@@ -153,8 +158,11 @@ export function displacesInVain(
 
 /** Whether a task that `later` started with quota that `claim` lacks would be its next victim. */
 function wouldBePreempted(state: MasterState, later: ClaimRow, claim: ClaimRow): boolean {
+  // A gang may still wait for the room of its other members.
   return (
-    outranks(state, claim.role, later.role) && noticeOf(state.tables.role, later.role) !== undefined
+    !claim.together &&
+    outranks(state, claim.role, later.role) &&
+    noticeOf(state.tables.role, later.role) !== undefined
   );
 }
 

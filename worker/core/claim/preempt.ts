@@ -49,7 +49,7 @@ import {
 import { raiseAbove, reviewEntitled } from "./entitled.ts";
 import { fill } from "./fill.ts";
 import { claimKeyOf, countOf, Fitter, rankOf } from "./openings.ts";
-import { placeClaim, placeResized } from "./place.ts";
+import { instancesOf, placeClaim, placeResized } from "./place.ts";
 import { updatePlan } from "./plans.ts";
 import { keepPrecedence } from "./precedence.ts";
 import { bestProposal } from "./proposal.ts";
@@ -281,7 +281,8 @@ function cappedPlacesOf(state: MasterState, { claim, choice }: Proposal): readon
   const isCapped = (hold: HoldRow): boolean => {
     const earlier = state.tables.claim.get(claimKeyOf(hold));
     if (!earlier || rankOf(state, hold) >= (state.claims.ranks.get(key) ?? 0)) return false;
-    return !isCoveredByQuota(state, earlier, { count: hold.instances, horizon: "NOW" });
+    const count = instancesOf(state.index.holdsOfClaim(claimKeyOf(hold)));
+    return !isCoveredByQuota(state, earlier, { count, horizon: "NOW" });
   };
   return [...choice.places].flatMap(([id, instances]) => {
     const agent = state.tables.agent.get(id);
