@@ -68,6 +68,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 153356, bug: "a claim preempted for room that an earlier hold had no quota for" },
     { seed: 154000, bug: "a right against siblings cost a claim the room that it had reclaimed" },
     { seed: 157053, bug: "freed headroom went to a task that was then preempted for it" },
+    { seed: 159530, bug: "the judge expected a daemon on CPUs that a guarantee keeps free" },
     { seed: 150392, bug: "the judge counted a lender and its borrower as two instances" },
     { seed: 135553, bug: "the judge expected a closed machine to take work without claims" },
     { seed: 135587, bug: "an update of a service that was down hid it from status" },
