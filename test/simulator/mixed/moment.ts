@@ -206,6 +206,12 @@ export class Moment {
     );
   }
 
+  /** Whether a guarantee that is not lent keeps all of the fixed machines from a daemon. */
+  isLockedOut(work: Work): boolean {
+    const isDown = work.kind === "daemon" && this.tasksOf(work).length === 0;
+    return isDown && this.keptFrom(work, []) >= amountOf(this.fixed);
+  }
+
   /** What should be over at the end. */
   leftovers(): string[] {
     const { fleets, powered } = this.history;

@@ -8,7 +8,7 @@ import { prng } from "../../../worker/std/prng.ts";
 import { type Behavior, openSite, RACK } from "../../fleets/site.ts";
 import { QUEUE_FILTERS, queueFramework, queueTasks } from "../../support/endless-queue.ts";
 import { hostsOf } from "./hosts.ts";
-import { amountOf, Moment } from "./moment.ts";
+import { Moment } from "./moment.ts";
 import {
   type Action,
   ENDLESS,
@@ -121,12 +121,7 @@ class Player {
       }
     }
     const start = this.#moment();
-    // A guarantee that is not lent may keep all of the fixed machines from a daemon too.
-    const isLockedOut = (it: Work) =>
-      it.kind === "daemon" &&
-      start.tasksOf(it).length === 0 &&
-      start.keptFrom(it, []) >= amountOf(start.fixed);
-    await this.#cancel((it) => (isService(it) ? isLockedOut(it) : !start.isPossible(it)));
+    await this.#cancel((it) => (isService(it) ? start.isLockedOut(it) : !start.isPossible(it)));
     while (this.#now < END_MAX && this.#moment().leftovers().length > 0)
       await cluster.advance("2min");
     await cluster.advance(this.#site ? "15min" : "2min");
