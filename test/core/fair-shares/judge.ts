@@ -11,6 +11,8 @@ import type { Scenario, Size, Team } from "./scenario.ts";
 
 const SLICES = 200;
 const TRIALS = 30;
+/** No task runs in the moment between an end and the next launch, or while the master restarts. */
+const LAUNCHED = 0.995;
 const OFFER_TIMEOUT_SECONDS = 600;
 
 /** All amounts are numbers of tasks, averaged over time. */
@@ -60,7 +62,11 @@ export function judge(scenario: Scenario, used: readonly number[]) {
     const isSmaller = ({ cpus, mem }: Team): boolean => cpus < team.cpus || mem < team.mem;
     const isRoleFull =
       shareOf(used, (it) => isRelated(it) && isSmaller(it)) > shareOf(shares, isRelated);
-    const least = Math.min(0.9 * share * busy, share * busy - (team.members ?? 1), 0.9 * whole);
+    const least = Math.min(
+      0.9 * share * busy,
+      LAUNCHED * (share * busy - (team.members ?? 1)),
+      0.9 * whole,
+    );
     const needed = isRoleFull ? 0 : Math.max(0, least);
     const sharesRole = teams.some((other) => other !== team && isRelated(other));
     const mayWait = team.kind === "offers" || (sharesRole && whole === 0);

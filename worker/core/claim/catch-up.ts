@@ -86,10 +86,10 @@ export function reviewCatchUps(state: MasterState): void {
   }
 }
 
-/** For a gang: the key of its team's last client in the order, if that leads by a whole gang. */
+/** The key of its team's last client in the order, if that leads by an instance or a gang. */
 function leadingClient(state: MasterState, claim: ClaimRow): string | undefined {
   const order = allocationOf(state).useOrder();
-  if (!claim.together || !order.wantsOffers(claim)) return undefined;
+  if (!order.wantsOffers(claim)) return undefined;
   const shifts = [{ client: claim, thousandths: timesOf(claim, unitOf(claim)) }];
   const last = order.read({ random: prng(0), tied: [claim], ties: "LOST", shifts }, (clients) =>
     [...clients].findLast(({ role }) => topRole(role) === topRole(claim.role)),
