@@ -172,6 +172,31 @@ test.each([
   },
 );
 
+test.each([
+  ["limits", 6, 1],
+  ["limits", 5, 0],
+  ["guarantees", 6, 1],
+  ["guarantees", 4, 0],
+  ["guarantees", 3, 1],
+])(
+  "with %s of %i CPUs, a long gang gets %i offers of its team's room that tasks replace",
+  (kind, cpus, offers) => {
+    const market = new Market(3, ["batch"]);
+    market.occupy(...[2, 4].map((cpus) => [{ cpus, limitSeconds: DAY }]));
+    market.say("suppress batch");
+    for (const offer of market.offers("batch")) market.decline(offer);
+    market.quota("lab", kind, cpus);
+    market.subscribe("lab");
+    const agents = ["a1", "a2"].map((it) => market.idOf(it));
+    const first = { ...GANG, id: "first", role: "lab", resources: { cpus: 2 }, agents };
+    const limits = { limit_seconds: 2 * DAY, backfill_seconds: 2 * DAY };
+    const next = { ...first, ...limits, id: "next", count: 1, agents: agents.slice(0, 1) };
+    market.request("lab", { claims: [first, next] });
+    market.say("tick 1s");
+    expect(market.delivered("lab")).toHaveLength(offers);
+  },
+);
+
 test("room that a passing gang ignores returns to its hold", () => {
   const market = passing();
   market.say("tick 30s");

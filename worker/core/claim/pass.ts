@@ -241,10 +241,10 @@ class Passer {
     // Most tasks end long before their limits, and an array would take back all that they free.
     if (holder === "services" || !hasGang) return false;
     if (!state.allocation.hasQuota()) return true;
-    const team = topRole(hold.role);
-    const sharesQuota =
-      team === topRole(this.#fitter.claim.role) && state.tables.role.get(team)?.quota !== undefined;
-    return !sharesQuota && !this.#gaps.quota.mayWithhold(team, atMs);
+    const { quota } = this.#gaps;
+    return (
+      !quota.mayRunShort(key, this.#fitter.claim) && !quota.mayWithhold(topRole(hold.role), atMs)
+    );
   }
 
   /** Empty unless all instances fit. Holds move only if there is no other way. */

@@ -1,6 +1,11 @@
 /** What time limits tell about future quota, so that passing work takes none from earlier plans. */
 
-import { addQuantities, isEmptyQuantities, quantityOf } from "../../resources/quantities.ts";
+import {
+  addQuantities,
+  isEmptyQuantities,
+  quantityOf,
+  scaleQuantities,
+} from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { least } from "../../std/least.ts";
@@ -14,8 +19,9 @@ import { keyOf } from "../state/tables.ts";
 import { neededMsOf } from "./backfill.ts";
 import { endMsOf, UNKNOWN } from "./blockers.ts";
 import { claimKeyOf } from "./openings.ts";
-import { type Promised, promise } from "./quota.ts";
-import { countedIn, quotaShort } from "./quota-victims.ts";
+import { isWithinGuarantee } from "./queue.ts";
+import { meteredOf, type Promised, promise } from "./quota.ts";
+import { countedIn, leftByLimit, quotaShort } from "./quota-victims.ts";
 
 /** A claim with holds, and when it first needs its room and quota: 0 if now, or if unknown. */
 export interface Due {
@@ -66,6 +72,18 @@ export class QuotaForecast {
       if (endMs > atMs) promise(staying, task.role, countedIn(this.#state, [task]));
     this.#staying.set(atMs, staying);
     return staying;
+  }
+
+  /** Whether a teammate that passes may leave the claim too little of their limit or guarantee. */
+  mayRunShort(key: string, passer: ClaimRow): boolean {
+    const state = this.#state;
+    const [claim, team] = [state.tables.claim.get(key), topRole(passer.role)];
+    if (claim === undefined || topRole(claim.role) !== team) return false;
+    const passing = scaleQuantities(countedSizeOf(state, passer), unitOf(passer));
+    if (isWithinGuarantee(state, claim) && !isWithinGuarantee(state, claim, passing)) return true;
+    const both = addQuantities(passing, meteredOf(state, state.index.holdsOfClaim(key)));
+    const left = leftByLimit(state, claim, [], "NOW");
+    return Object.entries(left).some(([kind, amount]) => amount < quantityOf(both, kind));
   }
 
   /** Whether another team's guarantee may keep room that its tasks free by then from this team. */
