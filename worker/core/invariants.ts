@@ -34,6 +34,7 @@ import { covers } from "../resources/shared.ts";
 import { drawnFrom, hasSpare } from "../resources/spare.ts";
 import { checkClaims } from "./claim/invariants.ts";
 import { isInService } from "./facts/agent.ts";
+import { withEarlyRoom } from "./facts/claim.ts";
 import { isOfferForSuccessors } from "./facts/kept.ts";
 import { consumptionOf } from "./facts/role.ts";
 import { holdsResources } from "./facts/task.ts";
@@ -79,7 +80,10 @@ function* checkHolds(state: MasterState): Generator<Violation> {
     const offers = state.index.offersOfAgent(agent.id);
     const tasks = state.index.tasksOfAgent(agent.id).filter(holdsResources);
     const executors = state.index.executorsOfAgent(agent.id);
-    const claimed = state.index.holdsOfAgent(agent.id).filter((it) => it.resources.length > 0);
+    const claimed = state.index
+      .holdsOfAgent(agent.id)
+      .map(withEarlyRoom)
+      .filter((it) => it.resources.length > 0);
     const kept = state.index.keptOfAgent(agent.id).filter((it) => it.resources.length > 0);
     const holders = [...offers, ...claimed, ...kept, ...tasks, ...executors];
     const holds = holders.map((row) => row.resources);

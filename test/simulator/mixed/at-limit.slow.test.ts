@@ -176,3 +176,38 @@ test.each([
   const killed = tasks.filter((it) => it.name === name && it.state === "killed");
   expect([...new Set(killed.map(({ end }) => Math.round(end)))]).toEqual([45]);
 });
+
+/** The limit is used on m1, and the urgent work needs m0. */
+async function besideSibling(...actions) {
+  const scenario = example([2, 8], 200, [
+    ...[quota("b", { limit: 5 }), priority("b"), priority("b/x"), notice("a"), notice("b")],
+    submit(5, "run0", "b/y", [ENDLESS, 1], { host: "m1", usesNotice: true }),
+    ...actions,
+  ]);
+  const history = await play(scenario, scenario.until);
+  expect(judge(history)).toEqual([]);
+  return history.tasks;
+}
+
+test.each([
+  ["run2", [1, 2]],
+  ["run2", [2, 1]],
+  ["gang2", [2, 1]],
+  ["service2", [1, 2]],
+])("one notice frees room and quota for %s %j, if the room comes first", async (name, size) => {
+  const tasks = await besideSibling(
+    submit(5, "run1", "a", [1, 2], { host: "m0" }),
+    submit(10, "run3", "a", [ENDLESS, 2], { host: "m0", usesNotice: true }),
+    submit(60, name, "b/x", size, { host: "m0" }),
+  );
+  expect(tasks.filter((it) => it.name === name && it.start < 100)).toHaveLength(size[0]);
+  expect(tasks.filter(({ state }) => state === "killed")).toHaveLength(3);
+});
+
+test("free room stays held while a sibling is preempted for its quota", async () => {
+  const tasks = await besideSibling(
+    submit(60, "run2", "b/x", [1, 2], { host: "m0" }),
+    submit(75, "run1", "c", [1, 2], { host: "m0" }),
+  );
+  expect(tasks.filter(({ name }) => name === "run2")).toHaveLength(1);
+});

@@ -98,6 +98,14 @@ function* judgeLimits(moments: Moments) {
     const counted = known.filter((it) => !isTaken(it) && !wasIdle(it));
     for (const work of now.isCalm() ? now.works : [])
       if (now.allowance(work, counted) < 0) yield `${work.role} is above a limit at ${now.at} s`;
+    // Whatever has returned with an agent, no batch task starts until the team is within its limit.
+    for (const task of now.isCalm(STEP_SECONDS) ? now.running : []) {
+      const isNew = !isService(task) && task.start > now.at - STEP_SECONDS;
+      const earlier =
+        isNew && now.running.filter((it) => it.start <= task.start && it.kind !== "framework");
+      if (earlier && now.allowance(task, earlier) < 0)
+        yield `${task.name} has started above a limit at ${task.start} s`;
+    }
   }
 }
 

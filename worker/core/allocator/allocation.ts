@@ -304,6 +304,8 @@ export class Allocation implements Allocator {
       this.#followFramework(before as FrameworkRow, after as FrameworkRow);
     } else if (table === "hold") {
       const [old, now] = [before as HoldRow | undefined, after as HoldRow | undefined];
+      if (old?.earlyRoom) this.#countRoom(old.agentId, old.earlyRoom, -1);
+      if (now?.earlyRoom) this.#countRoom(now.agentId, now.earlyRoom, 1);
       if (old?.resources === now?.resources) return;
       // Ports do not add up, so the old ones go first.
       if (old?.resources.length) this.#count(table, old, -1);
@@ -319,7 +321,7 @@ export class Allocation implements Allocator {
   #count(table: string, holder: Holder, sign: 1 | -1): void {
     const { agentId, frameworkId, role, resources } = holder;
     const counted = this.counted(holder);
-    this.agents.setHeld(agentId, (sign > 0 ? add : subtract)(this.held(agentId), resources));
+    this.#countRoom(agentId, resources, sign);
     if (table !== "hold") this.#engine?.sorter.count(counted, sign);
     this.#quota?.countHeld(role, counted.resources, sign);
     if (table === "offer") this.queue.countOffer(frameworkId, sign);
@@ -333,6 +335,10 @@ export class Allocation implements Allocator {
         sign,
       );
     if (table === "kept") this.#roleUse?.countKept(counted, sign);
+  }
+
+  #countRoom(agentId: AgentId, resources: Resources, sign: 1 | -1): void {
+    this.agents.setHeld(agentId, (sign > 0 ? add : subtract)(this.held(agentId), resources));
     if (sign > 0) return;
     this.queue.noteFreed();
     const slot = this.agents.slotOf(agentId);

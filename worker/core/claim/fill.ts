@@ -18,6 +18,7 @@ import { waitsForLimit } from "./at-limit.ts";
 import { rescindLateBackfill } from "./backfill.ts";
 import { NEVER, UNKNOWN } from "./blockers.ts";
 import { openContest, sparesOffer } from "./contest.ts";
+import { takeEarlyRoom } from "./early-room.ts";
 import { inProportion } from "./gpus.ts";
 import { guaranteedSpareOn } from "./guaranteed-spare.ts";
 import { donorsOf, isComplete, reachableOf } from "./hold-quota.ts";
@@ -44,6 +45,8 @@ export function fill(turn: Turn, agentId: AgentId, exhausted: Set<string>): void
     if (agent !== undefined) rescindLateBackfill(turn, agent);
     return;
   }
+  for (const hold of index.holdsOfAgent(agentId))
+    if (hold.earlyRoom) tables.hold.put({ ...hold, earlyRoom: undefined });
   const occupants = occupantsOf(state, agentId);
   for (const hold of holdsInOrder(state, agentId)) review(turn, hold, agent, occupants);
   if (agent === undefined) return;
@@ -69,6 +72,8 @@ export function fill(turn: Turn, agentId: AgentId, exhausted: Set<string>): void
     if (isOverCommitted) setRoom(state, hold, []);
     // An offer that has been spared changes what every hold can have.
     else if (!claims.toFillNow.has(agentId)) grow(turn, agent, { hold, target }, exhausted);
+    if (claims.capped.has(agentId) && !claims.toFillNow.has(agentId))
+      takeEarlyRoom(turn, agent, tables.hold.get(keyOf.hold(hold)) ?? hold, target);
   }
   claims.toLend.add(agentId);
 }

@@ -16,6 +16,7 @@ import { holdsResources } from "../facts/task.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
+import { quotaVictimsOf } from "./early-room.ts";
 import { Fitter, without } from "./openings.ts";
 import { instancesOf } from "./place.ts";
 import { yieldsQuota } from "./quota.ts";
@@ -44,7 +45,7 @@ export function reachableOf(
   const claim = tables.claim.get(key);
   if (claim === undefined || contains(hold.resources, room)) return room;
   state.claims.work -= tables.hold.size;
-  const left = leftByLimit(state, claim, [], "NOW");
+  const left = leftByLimit(state, claim, quotaVictimsOf(state, hold), "NOW");
   const elsewhere = index.holdsOfClaim(key).filter(({ agentId }) => agentId !== hold.agentId);
   // On other agents, its team's later claims give up their quota if that completes the hold.
   const donors = (): readonly HoldRow[] => {

@@ -1,5 +1,6 @@
 /** Facts about a claim, whose `count` the master may have changed (`request/size.ts`). */
 
+import { add } from "../../resources/algebra.ts";
 import { addQuantities, quantitiesOf, scaleQuantities } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import type { ClaimRow, HoldRow, Preemption } from "../state/claim-rows.ts";
@@ -134,4 +135,9 @@ export function claimantOf(
 
 export function isReclaimOnFor({ tables }: MasterState, { reclaims }: ClaimRow): boolean {
   return reclaims ?? tables.cluster.get("cluster")?.sharing?.reclaimAfterMs !== undefined;
+}
+
+/** The hold with all the room that it keeps from other work, also what counts toward no quota. */
+export function withEarlyRoom(hold: HoldRow): HoldRow {
+  return hold.earlyRoom ? { ...hold, resources: add(hold.resources, hold.earlyRoom) } : hold;
 }

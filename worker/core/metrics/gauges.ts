@@ -7,6 +7,7 @@ import { operations } from "../../operation/index.ts";
 import type { Resource, Resources } from "../../resources/resource.ts";
 import { SPARE_NAME, spareCpus, spareIn } from "../../resources/spare.ts";
 import { isInService, registeredAgents } from "../facts/agent.ts";
+import { withEarlyRoom } from "../facts/claim.ts";
 import { isOff } from "../facts/parked.ts";
 import { operationInfo } from "../operation/feedback.ts";
 import { type Counters, increment } from "../state/counters.ts";
@@ -77,7 +78,10 @@ export function resourceMetrics(state: MasterState): Metrics {
     if (state.tables.agent.get(agentId)?.connection.state === "CONNECTED") offered.add(resources);
   }
   const claimed = new Shares();
-  for (const { resources } of [...state.tables.hold.values(), ...state.tables.kept.values()])
+  for (const { resources } of [
+    ...state.tables.hold.rows().map(withEarlyRoom),
+    ...state.tables.kept.values(),
+  ])
     claimed.add(resources);
   const metrics: Record<string, number> = {};
   for (const kind of ["cpus", "gpus", "mem", "disk"]) {

@@ -16,6 +16,7 @@ import type { Resources } from "../../resources/resource.ts";
 import { covers, leftOf } from "../../resources/shared.ts";
 import { drawnFrom } from "../../resources/spare.ts";
 import { assert } from "../../std/assert.ts";
+import { withEarlyRoom } from "../facts/claim.ts";
 import { isStale } from "../facts/stale.ts";
 import { rescindOffer } from "../offer/offer.ts";
 import { addFilter } from "../offer/refuse.ts";
@@ -114,7 +115,10 @@ function tryConversion(
 /** The resources free once all offers are rescinded. If these do not suffice, the offers stay. */
 function freeWithoutOffers(turn: Turn, agent: AgentRow): Resources {
   const { allocation, index } = turn.state;
-  const offers = [...index.offersOfAgent(agent.id), ...index.holdsOfAgent(agent.id)];
+  const offers = [
+    ...index.offersOfAgent(agent.id),
+    ...index.holdsOfAgent(agent.id).map(withEarlyRoom),
+  ];
   const offered = offers.reduce<Resources>((sum, offer) => add(sum, offer.resources), []);
   const kept = drawnFrom(agent.total, subtract(allocation.held(agent.id), offered));
   return covers(agent.total, kept) ? leftOf(agent.total, kept) : [];
@@ -131,7 +135,7 @@ function makeFree(turn: Turn, agent: AgentRow, needed: Resources): void {
   };
   // The planner fills the holds again with what the operation leaves.
   for (const hold of turn.state.index.holdsOfAgent(agent.id))
-    turn.state.tables.hold.put({ ...hold, resources: [] });
+    turn.state.tables.hold.put({ ...hold, resources: [], earlyRoom: undefined });
   for (const offer of turn.state.index.offersOfAgent(agent.id)) {
     if (isFree()) return;
     if (isEmpty(common(offer.resources, needed))) continue;

@@ -27,7 +27,7 @@ import { Rivals } from "../claim/rivals.ts";
 import { leavesSetAside, setAsideIn } from "../claim/set-aside.ts";
 import { holdShortage } from "../claim/shortage.ts";
 import { blockingTasks, type ClaimStanding, isVictimOf } from "../claim/standing.ts";
-import { unitOf } from "../facts/claim.ts";
+import { unitOf, withEarlyRoom } from "../facts/claim.ts";
 import { holdsResources } from "../facts/task.ts";
 import { couldGrowFor } from "../fleet/plan.ts";
 import type { ClaimObstacle, ClaimRow } from "../state/claim-rows.ts";
@@ -189,7 +189,7 @@ export class ClaimView {
       return {
         claim: seen && { id: seen.id, name: seen.name, framework: seen.framework, role: seen.role },
         wanted: amountsOf(quantitiesOf(resourcesSeen(this.#sees, hold.wanted))),
-        held: amountsOf(quantitiesOf(resourcesSeen(this.#sees, hold.resources))),
+        held: amountsOf(quantitiesOf(resourcesSeen(this.#sees, withEarlyRoom(hold).resources))),
       };
     });
     const rows = index.keptOfAgent(agentId).filter(({ resources }) => resources.length > 0);

@@ -5,6 +5,7 @@ import type { Resources } from "../../../../resources/resource.ts";
 import { defined } from "../../../../std/assert.ts";
 import { Rivals } from "../../../claim/rivals.ts";
 import { outlookOf } from "../../../claim/standing.ts";
+import { withEarlyRoom } from "../../../facts/claim.ts";
 import { ClaimView } from "../../../records/claim.ts";
 import type { MasterState } from "../../../state/state.ts";
 import { claimKey } from "../../../state/tables.ts";
@@ -39,7 +40,10 @@ export class Holds {
     nameOf: (client: { readonly frameworkId: string; readonly role: string }) => NamedClient,
   ): Held | undefined {
     const { index, tables } = this.#state;
-    const holds = index.holdsOfAgent(agentId).filter(({ resources }) => !isEmpty(resources));
+    const holds = index
+      .holdsOfAgent(agentId)
+      .map(withEarlyRoom)
+      .filter(({ resources }) => !isEmpty(resources));
     const kept = index.keptOfAgent(agentId).filter(({ resources }) => !isEmpty(resources));
     const resources = [...holds, ...kept].reduce((sum, it) => add(sum, it.resources), NO_RESOURCES);
     if (kept[0] !== undefined) {

@@ -1,0 +1,62 @@
+/**
+ * Lets a hold take room before it has the quota, while its team's victims on other agents are
+ * stopping to free that quota. Other work would take the room meanwhile, so the victims would end
+ * in vain, or the claim would need a second notice.
+ */
+
+import { common, isEmpty } from "../../resources/algebra.ts";
+import { isEmptyQuantities, isMetered, quantityOf } from "../../resources/quantities.ts";
+import type { Resources } from "../../resources/resource.ts";
+import { topRole } from "../../resources/roles.ts";
+import { allocationOf } from "../allocator/allocation.ts";
+import { holdsResources } from "../facts/task.ts";
+import { isOrdinary, rescindOffer } from "../offer/offer.ts";
+import type { HoldRow } from "../state/claim-rows.ts";
+import type { AgentRow, TaskRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+import type { Turn } from "../state/turn.ts";
+import { claimKeyOf, without } from "./openings.ts";
+import { countedIn } from "./quota-victims.ts";
+
+/** The victims of the hold's claim that free its team's limit, but no room on the hold's agent. */
+export function quotaVictimsOf(state: MasterState, hold: HoldRow): readonly TaskRow[] {
+  const team = topRole(hold.role);
+  if (isEmptyQuantities(state.tables.role.get(team)?.quota?.limits ?? {})) return [];
+  const victims = state.index.victims(claimKeyOf(hold));
+  state.claims.work -= victims.length >> 2;
+  return victims.filter(
+    (it) => holdsResources(it) && topRole(it.role) === team && it.agentId !== hold.agentId,
+  );
+}
+
+/** Call it after the hold has taken as much of `target` as quota allows. */
+export function takeEarlyRoom(turn: Turn, agent: AgentRow, hold: HoldRow, target: Resources): void {
+  const { state } = turn;
+  const wanted = coveredLater(state, hold, without(target, hold.resources));
+  if (isEmpty(wanted)) return;
+  const free = (): Resources => state.allocation.free(agent) ?? [];
+  for (const offer of state.index.offersOfAgent(agent.id).filter(isOrdinary))
+    if (!isEmpty(common(offer.resources, without(wanted, free())))) rescindOffer(turn, offer);
+  state.tables.hold.put({ ...hold, earlyRoom: common(wanted, free()) });
+}
+
+/** The part of `lacking` that the victims' quota will cover, and that no guarantee needs. */
+function coveredLater(state: MasterState, hold: HoldRow, lacking: Resources): Resources {
+  const victims = isEmpty(lacking) ? [] : quotaVictimsOf(state, hold);
+  const quota = allocationOf(state).quota();
+  if (victims.length === 0 || quota === undefined) return [];
+  const holds = state.index.holdsOfClaim(claimKeyOf(hold));
+  const early = holds.map((it) => ({ ...it, resources: it.earlyRoom ?? [] }));
+  const [freed, taken] = [countedIn(state, victims), countedIn(state, early)];
+  const limits = state.tables.role.get(topRole(hold.role))?.quota?.limits ?? {};
+  return lacking.flatMap((it): Resources => {
+    if (it.kind !== "SCALAR" || !isMetered(it)) return [];
+    const left = quantityOf(freed, it.name) - quantityOf(taken, it.name);
+    const thousandths = Math.min(
+      it.thousandths,
+      Object.hasOwn(limits, it.name) ? left : Infinity,
+      quota.surplusOf(quota.kinds.numberOf(it.name), hold.role),
+    );
+    return thousandths > 0 ? [{ ...it, thousandths }] : [];
+  });
+}
