@@ -15,8 +15,6 @@ import { Violation } from "../world.ts";
 import { commandOf, type Process } from "./process.ts";
 import type { Stage, Workload } from "./workload.ts";
 
-/** Two tasks and their executor. */
-const GROUP_CPUS = 0.21;
 
 interface Asked {
   readonly definition: RunDefinition;
@@ -88,16 +86,6 @@ export class RunsWorkload implements Workload<RunsKinds> {
         throw new Violation(`${name} is FINISHED; ${started} of ${tasks} tasks exit with ${code}`);
     }
     return undefined;
-  }
-
-  /** How many tasks of this size the claims of unfinished runs may keep from the endless queue. */
-  async mayBlock(cpus: number): Promise<number> {
-    const page = await this.#stage.client.get<RunPage>("/runs", { limit: 100 });
-    const unfinished = page?.runs.filter(({ ended }) => ended === undefined) ?? [];
-    const instances = unfinished.map(
-      ({ name }) => this.#asked.get(name)?.definition.instances ?? 0,
-    );
-    return instances.reduce((sum, count) => sum + count, 0) * Math.ceil(GROUP_CPUS / cpus);
   }
 
   /** Runs end by themselves. */

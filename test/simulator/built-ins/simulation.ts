@@ -16,7 +16,6 @@ import { Fleet } from "./fleet.ts";
 import { JobsWorkload } from "./jobs.ts";
 import { Observer } from "./observer.ts";
 import { RunsWorkload } from "./runs.ts";
-import { QUIET_MS } from "./services/room.ts";
 import { ServicesWorkload } from "./services/workload.ts";
 import type { Stage, Workload } from "./workload.ts";
 
@@ -30,8 +29,6 @@ const SETTLED_WITHIN_MS = 600_000;
 /** Longer than any retry of a call. */
 const SILENCE_MS = 70_000;
 const LOOK_MS = 10_000;
-/** For a service to use freed CPUs, or to stop its instances and free theirs. */
-const HAND_OVER_MS = 40_000;
 
 type Problem = string | undefined;
 
@@ -80,66 +77,15 @@ export class BuiltInSimulation {
         .find(Boolean);
     });
     await this.#until(SETTLED_WITHIN_MS, () => this.#missingAgent());
-    if (options.queue) {
-      await this.#judgeWaiting();
-      // What really needs more room can finish now.
-      await this.#finish(this.#fleet.queue.stop());
-    }
+    // The mixed simulator judges who may wait for a queue. Here it only adds to the faults.
+    if (options.queue) await this.#finish(this.#fleet.queue.stop());
     await this.#until(SETTLED_WITHIN_MS, () => this.#unsettled());
     const quietAfterMs = clock.nowMs - startMs - options.busyMs;
     await this.#untilSilent();
     await this.#until(0, () => this.#unsettled());
-    if (options.queue) await this.#operateOnFullCluster();
     await this.#until(SETTLED_WITHIN_MS, () => this.#clear());
     await this.#untilSilent();
     return world.finished({ turns: this.#plane.turns, quietAfterMs });
-  }
-
-  /** Stops the queue if that can show that a service has waited for it. */
-  async #judgeWaiting(): Promise<void> {
-    const { clock } = this.#world;
-    const { room } = this.#services;
-    // Until then, a deployment may still replace or stop instances.
-    await clock.runUntil(clock.nowMs + HAND_OVER_MS);
-    await clock.runUntil(clock.nowMs + QUIET_MS, () => room.short().size === 0);
-    await this.#untilFull(3 * HAND_OVER_MS);
-    if (room.suspect(clock.nowMs) === 0) return;
-    await this.#finish(this.#fleet.queue.stop());
-    await clock.runUntil(clock.nowMs + HAND_OVER_MS);
-    room.acquit();
-  }
-
-  /** Now every service has all its instances, and no fault excuses anything. */
-  async #operateOnFullCluster(): Promise<void> {
-    const { clock } = this.#world;
-    await this.#untilFull(HAND_OVER_MS);
-    for (let round = 0; round < 2; round++) {
-      await this.#finish(this.#services.disturb());
-      await clock.runUntil(clock.nowMs + this.#world.pick("disturb", [500, 5_000, 30_000]));
-    }
-    await this.#until(SETTLED_WITHIN_MS, () => this.#missingAgent());
-    await this.#judgeWaiting();
-    await this.#finish(this.#services.shrink());
-    await clock.runUntil(clock.nowMs + HAND_OVER_MS);
-    await this.#untilFull(LOOK_MS);
-    await this.#finish(this.#fleet.queue.stop());
-  }
-
-  #untilFull(withinMs: number): Promise<void> {
-    const { queue } = this.#fleet;
-    const { room } = this.#services;
-    return this.#until(withinMs, async () => {
-      await queue.start();
-      const { cpus } = queue.shape;
-      const ofRuns = await (this.#workloads.get("runs") as RunsWorkload)?.mayBlock(cpus);
-      const [missing, excused] = [await queue.missingTasks(), room.mayBlock(cpus) + (ofRuns ?? 0)];
-      if (missing <= excused) return undefined;
-      return `HOARDED: the queue lacks ${missing} tasks, and pending instances explain ${excused}`;
-    });
-  }
-
-  get #services(): ServicesWorkload {
-    return this.#workloads.get("services") as ServicesWorkload;
   }
 
   /** The platform takes an idle object out of memory. That is not a fault, so it never stops. */

@@ -19,12 +19,9 @@ import {
 } from "./definitions.ts";
 import { PoolUser } from "./pool.ts";
 import { ProjectUser } from "./project.ts";
-import { Room } from "./room.ts";
 import { Rules } from "./rules.ts";
 
 export class ServicesWorkload implements Workload<ServicesKinds> {
-  /** Beside the queue. */
-  readonly room: Room | undefined;
   readonly #stage: Stage;
   readonly #shapes: readonly Shape[];
   readonly #rules = new Rules();
@@ -37,7 +34,6 @@ export class ServicesWorkload implements Workload<ServicesKinds> {
 
   constructor(stage: Stage) {
     this.#stage = stage;
-    this.room = stage.fleet.queue && new Room(stage.fleet, this.#rules.aims);
     this.#pool = stage.world.options.seed % 5 === 1 ? new PoolUser(stage) : undefined;
     this.#project = stage.world.options.seed % 2 === 0 ? new ProjectUser(stage) : undefined;
     this.#shapes = randomShapes(stage.world);
@@ -66,13 +62,11 @@ export class ServicesWorkload implements Workload<ServicesKinds> {
   stepped(step: Step<ServicesKinds>): void {
     this.#rules.stepped(step);
     this.#pool?.stepped(step);
-    this.room?.stepped();
   }
 
   started(process: Process): void {
     this.#rules.started(process);
     this.#project?.started(process);
-    this.room?.started(this.#rules.launchOf(process), process);
   }
 
   signalled(process: Process): void {
@@ -86,36 +80,6 @@ export class ServicesWorkload implements Workload<ServicesKinds> {
     if (this.#project) problems.push(await this.#project.unsettled());
     problems.push(await this.#staleCopy());
     return problems.filter(Boolean).join("; ") || undefined;
-  }
-
-  /** Does something to each service that has an instance. */
-  async disturb(): Promise<void> {
-    const { world, client, fleet } = this.#stage;
-    for (const shape of this.#shapes) {
-      const how = { id: shape.id, force: true, anyway: true };
-      const own = fleet.processes().filter((it) => it.variable("MARATHON_APP_ID") === shape.id);
-      if (own.length === 0) continue;
-      const process = world.pick("disturb", own);
-      await world.pick("disturb", [
-        () => process.exit(1),
-        () => Object.assign(process, { isSick: true }),
-        () => process.agent.losePower(world.pick("disturb", [30_000, 180_000])),
-        () => client.post("/services/restart", how),
-        () => client.post("/services/rollback", how),
-        () => this.#deploy([shape], world.pick("disturb", ["GOOD", "GOOD", "BAD"])),
-      ])();
-    }
-  }
-
-  /** Scales each service down, stops it or deletes it. */
-  async shrink(): Promise<void> {
-    const { world, client } = this.#stage;
-    for (const { id } of this.#shapes) {
-      const { count = 0 } = this.#rules.aims.get(id) ?? {};
-      const instances = world.pick("shrink", [count - 1, 0, undefined]);
-      const verb = instances === undefined ? "delete" : "scale";
-      if (count > 0) await client.post(`/services/${verb}`, { id, instances, force: true });
-    }
   }
 
   async clear(): Promise<void> {
