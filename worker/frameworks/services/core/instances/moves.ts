@@ -33,7 +33,8 @@ export function move(turn: Turn, replicas: Replicas): void {
   shrink(turn, replicas, staying);
   const free = [...displaced].filter((it) => !wasLastSeenBusy(it));
   const busy = [...displaced].filter(wasLastSeenBusy);
-  const kept = count - [...staying, ...busy].filter(isDoneOrExited).length;
+  // A successor frees its predecessor, even while a scale-up waits for room.
+  const kept = (target.hadCount ?? count) - [...staying, ...busy].filter(isDoneOrExited).length;
   retireSurplus(turn, replicas, free, Math.max(0, kept));
 }
 

@@ -2,6 +2,7 @@
 
 import { mayBorrowOnce, quarterOf } from "../../model/when-full.ts";
 import type { Replicas } from "../lifecycle/replicas.ts";
+import { isWaiting } from "../rows/instance-facts.ts";
 import type { InstanceRow } from "../rows.ts";
 import type { Turn } from "../turn.ts";
 import { underWay } from "./stalls.ts";
@@ -28,7 +29,9 @@ export function reviewHadCount({ state, dirty }: Turn, replicas: Replicas): void
     (displaced.size + unreachable > 0 || isAwaiting) && !definition.spec.rimrock.everyAgent;
   if (!isLeaving && target.hadCount === undefined) return;
   const placed = placedCount(replicas);
-  const had = Math.min(target.count, Math.max(placed, target.hadCount ?? launchedCount(all)));
+  const restarting = unsettled.filter((it) => target.kept && isWaiting(it) && it.incarnation > 0);
+  const before = target.hadCount ?? launchedCount(all) + restarting.length;
+  const had = Math.min(target.count, Math.max(placed, before));
   const hadCount = isLeaving || placed < had ? had : undefined;
   if (hadCount === target.hadCount) return;
   state.targets.put({ ...target, hadCount });

@@ -59,8 +59,13 @@ export function noteEnd(turn: Turn, status: mesos.TaskStatus): void {
   if (spec.rimrock.step) return;
   if ((isLost || isDrained || isPaused) && target.hadCount === undefined) {
     const lostAgentId = isLost && target.rollout?.action === "RESTART" ? agent_id.value : undefined;
-    const hadCount = launchedCount(instancesOfService(state, serviceId), lostAgentId);
-    state.targets.put({ ...target, hadCount });
+    const all = instancesOfService(state, serviceId);
+    // A drain's deadline may pass while the successor starts, and the two must count once.
+    const isSuccessor = (it: InstanceRow): boolean =>
+      it.incarnation === 1 && !it.launch?.isProved && it.site?.agentId !== agent_id.value;
+    const isShort = all.some(({ incarnation }) => incarnation === 0);
+    const counted = isDrained && isShort ? all.filter((it) => !isSuccessor(it)) : all;
+    state.targets.put({ ...target, hadCount: launchedCount(counted, lostAgentId) });
   }
   keepFrom(turn, serviceId, { role: spec.role, agentId: agent_id.value }, forMs);
 }
