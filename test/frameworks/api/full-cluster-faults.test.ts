@@ -26,3 +26,61 @@ test("an instance that restarts during a drain is not the successor of another",
   await it.cluster.advance("2min");
   expect(it.versions()).toBe("1 1");
 });
+
+test.each([
+  ["mem", 1, {}],
+  ["cpus", 1, {}],
+  ["mem", 3, {}],
+  ["cpus", 3, {}],
+  ["mem", 1, { mem: 512 }],
+  ["mem", 1, { cpus: 4 }],
+  ["cpus", 1, { instances: 4 }],
+])(
+  "without free %s, %i old instances outlive a machine in a broken update %j",
+  async (full, instances, fields) => {
+    const it = await crowded({ full, machines: 4, web: { instances } });
+    await it.deploy("bad", { rimrock: { whenFull: "borrow" }, ...fields });
+    await it.cluster.advance("20s");
+    agentOf(it).kill();
+    await it.cluster.cli(PREEMPTIBLE[0]);
+    await it.cluster.advance("5min");
+    expect(it.running("./serve 1")).toHaveLength(instances);
+  },
+);
+
+test.each(["dies", "is marked gone"])(
+  "the only room goes to the old version after its machine %s",
+  async (fate) => {
+    const it = await crowded({ full: "mem" });
+    await it.deploy("bad");
+    const agent = agentOf(it);
+    agent.kill();
+    if (fate !== "dies") await it.cluster.cli(`agent gone ${agent.id} --yes`);
+    await it.cluster.advance("3min");
+    it.cluster.task(it.running("./train")[0].id).exit(0);
+    await it.cluster.advance("20s");
+    expect(it.versions()).toBe("1");
+  },
+);
+
+test("an update borrows while a dead machine's instance waits for room", async () => {
+  const it = await crowded({ machines: 3, web: { instances: 3 } });
+  agentOf(it).kill();
+  await it.cluster.advance("3min");
+  await it.deploy(2);
+  await it.cluster.advance("90s");
+  expect(it.versions()).toBe("2 2");
+});
+
+test.each([
+  ["an explicit strategy", "bad", { upgradeStrategy: { minimumHealthCapacity: 1 } }],
+  ["a version that works", 2, { rimrock: { canaries: 1 } }],
+])("an update with %s starts no old instance", async (_, version, fields) => {
+  const it = await crowded({ machines: 4, web: { instances: 2 }, lines: PREEMPTIBLE });
+  await it.deploy(version, fields);
+  await it.cluster.advance("1min");
+  const taken = it.running("./serve 2")[0]?.agent;
+  it.cluster.agent(it.running("./serve 1").find(({ agent }) => agent !== taken).agent).kill();
+  await it.cluster.advance("4min");
+  expect(it.ran("./serve 1")).toHaveLength(2);
+});

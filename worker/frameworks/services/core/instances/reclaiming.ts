@@ -1,7 +1,7 @@
 /** Which instances may preempt within their team's fair share: replacements, but no scale-ups. */
 
 import { mayBorrowOnce, quarterOf } from "../../model/when-full.ts";
-import type { Replicas } from "../lifecycle/replicas.ts";
+import { fallbackCount, type Replicas } from "../lifecycle/replicas.ts";
 import { isWaiting } from "../rows/instance-facts.ts";
 import type { InstanceRow } from "../rows.ts";
 import type { Turn } from "../turn.ts";
@@ -17,7 +17,7 @@ export function reclaimedCount(replicas: Replicas, instance: InstanceRow): numbe
   // An update preempts for a few instances, and then goes on in the room of the old ones.
   const updated =
     rollout?.canaries ?? (rollout?.reclaims ? quarterOf(count) - underWay(replicas) : 0);
-  return Math.max(0, lost, instance.revision === revision ? updated : 0);
+  return Math.max(0, lost, instance.revision === revision ? updated : fallbackCount(replicas));
 }
 
 /** A stage of `converge`. It comes before the stages that remove and replace instances. */
@@ -32,7 +32,7 @@ export function reviewHadCount({ state, dirty }: Turn, replicas: Replicas): void
   const restarting = unsettled.filter((it) => target.kept && isWaiting(it) && it.incarnation > 0);
   const before = target.hadCount ?? launchedCount(all) + restarting.length;
   const had = Math.min(target.count, Math.max(placed, before));
-  const hadCount = isLeaving || placed < had ? had : undefined;
+  const hadCount = isLeaving || placed < had || fallbackCount(replicas) > 0 ? had : undefined;
   if (hadCount === target.hadCount) return;
   state.targets.put({ ...target, hadCount });
   dirty.add(target.id);

@@ -2,9 +2,15 @@
 
 import { provenOf } from "../autoscaling/pool.ts";
 import { retire, stopInstance } from "../lifecycle/instances.ts";
-import { awaitedOf, patienceEndMs, type Replicas, usedCapacity } from "../lifecycle/replicas.ts";
+import {
+  awaitedOf,
+  fallbackCount,
+  patienceEndMs,
+  type Replicas,
+  usedCapacity,
+} from "../lifecycle/replicas.ts";
 import { rollingBounds } from "../rows/bounds.ts";
-import { isDone, isServing } from "../rows/instance-facts.ts";
+import { isDone, isServing, isWaiting } from "../rows/instance-facts.ts";
 import type { InstanceRow } from "../rows.ts";
 import { definitionAt, isInformed } from "../selectors.ts";
 import type { State } from "../state.ts";
@@ -36,8 +42,11 @@ export function replace(turn: Turn, replicas: Replicas): void {
   if (proven) {
     addInstances(turn, replicas, Math.min(Math.min(count, kept) - usable.length, room), proven);
     shrink(turn, replicas, usable);
-    if (turn.dirty.has(target.id)) return;
+  } else if (replicas.fallback) {
+    const lost = fallbackCount(replicas) - old.filter(isWaiting).length;
+    addInstances(turn, replicas, Math.min(lost, kept - usable.length, room), replicas.fallback);
   }
+  if (turn.dirty.has(target.id)) return;
   addInstances(turn, replicas, Math.min(tried - fresh.length, room));
   shrink(turn, replicas, fresh);
   for (const instance of failed) retire(turn, instance);

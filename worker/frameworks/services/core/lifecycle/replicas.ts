@@ -1,7 +1,10 @@
 /** One service's instances at one moment, sorted into the kinds that decisions speak of. */
 
 import { type RunSpec, schedulingOf } from "../../../../protocol/services/run-spec.ts";
+import { leastInstancesOf } from "../../model/pool.ts";
 import { isInProject } from "../../model/project.ts";
+import { whenFullOf } from "../../model/when-full.ts";
+import { isRequiredTo } from "../facts/dependents.ts";
 import { type Home, homeOf } from "../facts/home.ts";
 import { offlineModeOf } from "../facts/offline-mode.ts";
 import { delayedUntilMs } from "../facts/queue.ts";
@@ -46,6 +49,8 @@ export interface Replicas {
   readonly unreachable: number;
   /** Only an update replaces old instances. */
   readonly isUpdating: boolean;
+  /** The version that replaces lost instances, until the update's own version works. */
+  readonly fallback: Definition | undefined;
   pausedUntilMs(instance: InstanceRow): number;
   /** Why a waiting instance must not start on its volumes yet. */
   whyBlocked(instance: InstanceRow): string | undefined;
@@ -82,9 +87,31 @@ export function replicasOf(state: State, serviceId: string, nowMs: number): Repl
     displaced: new Set(mayMove ? active.filter(mustLeave) : []),
     unreachable: all.length - unwanted.length - active.length,
     isUpdating: target.rollout?.action === "RESTART",
+    fallback: fallbackOf(state, target, definition, kinds),
     pausedUntilMs: (instance) => pausedUntilMs(state, instance),
     whyBlocked: (instance) => whyBlocked(state, instance, nowMs),
   };
+}
+
+function fallbackOf(
+  state: State,
+  { id, rollout, hadCount, provedVersion }: TargetRow,
+  { spec, revision }: Definition,
+  { fresh }: Kinds,
+): Definition | undefined {
+  if (!hadCount || !provedVersion || rollout?.action !== "RESTART" || rollout.isRollBack)
+    return undefined;
+  if (spec.rimrock.step || isRequiredTo(state, id, "completed")) return undefined;
+  const proven = definitionAt(state, id, provedVersion);
+  if (whenFullOf(spec) === "wait" || [spec, proven.spec].some(staysInPlace)) return undefined;
+  return proven.revision === revision || fresh.some(isDone) ? undefined : proven;
+}
+
+/** How many old instances the service has lost, and may start before those of its update. */
+export function fallbackCount({ fallback, target, old }: Replicas): number {
+  if (fallback === undefined) return 0;
+  const had = Math.min(target.hadCount ?? 0, leastInstancesOf(fallback.spec));
+  return Math.max(0, had - old.filter((it) => !isWaiting(it) || it.retryMs !== undefined).length);
 }
 
 type Kinds = Record<"all" | "unsettled" | "pending" | "active" | "fresh" | "old", InstanceRow[]>;
@@ -136,11 +163,12 @@ export function launchMsOf(replicas: Replicas, instance: InstanceRow): number {
   return Math.max(backoffMs, deferredMs, replicas.pausedUntilMs(instance));
 }
 
-/** The instances that can use an offer now, those of the target's revision first. */
+/** The instances that can use an offer now, those of the target's revision usually first. */
 export function placeableOf(replicas: Replicas, nowMs: number): readonly InstanceRow[] {
   const isOld = (it: InstanceRow): number => Number(it.revision !== replicas.definition.revision);
+  const sign = fallbackCount(replicas) > 0 ? -1 : 1;
   return replicas.pending
-    .toSorted((a, b) => isOld(a) - isOld(b))
+    .toSorted((a, b) => sign * (isOld(a) - isOld(b)))
     .filter(
       (it) =>
         isWaiting(it) &&

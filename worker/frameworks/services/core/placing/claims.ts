@@ -11,13 +11,20 @@ import type { Wishes } from "../../../core/claims.ts";
 import type { Pending } from "../../../core/pending.ts";
 import { needsFor } from "../../../core/tenants.ts";
 import { needsOf } from "../../model/needs.ts";
+import { fitsRoomOf } from "../../model/when-full.ts";
 import { provenOf } from "../autoscaling/pool.ts";
 import { findStandalone } from "../facts/copies.ts";
 import { isTied, projectNeeds, tiedServices } from "../facts/home.ts";
 import { delayedUntilMs } from "../facts/queue.ts";
 import { keptRoomTakers, lendersFor, makesRoom } from "../instances/loans.ts";
 import { reclaimedCount } from "../instances/reclaiming.ts";
-import { launchMsOf, placeableOf, type Replicas, replicasOf } from "../lifecycle/replicas.ts";
+import {
+  fallbackCount,
+  launchMsOf,
+  placeableOf,
+  type Replicas,
+  replicasOf,
+} from "../lifecycle/replicas.ts";
 import type { Definition, InstanceRow } from "../rows.ts";
 import { agentOf, definitionAt, ownedOf, rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
@@ -195,6 +202,14 @@ function claimantAmong(
 ): InstanceRow | undefined {
   // A new version that fits nowhere must not keep the proven one from its claim.
   const proven = provenOf(state, replicas);
+  const { fallback, definition, fresh } = replicas;
+  if (fallback && !proven && fallbackCount(replicas) > 0) {
+    // Only the new version may borrow. Other room goes to the old one, whichever claims it.
+    const { spec, revision } = definition;
+    const isLarger = fitsRoomOf(fallback.spec, spec) && !fitsRoomOf(spec, fallback.spec);
+    const isForOld = isLarger || fresh.some(({ incarnation }) => incarnation > 0);
+    return waiting.find((it) => isForOld || it.revision === revision) ?? waiting[0];
+  }
   const hasLostRoom = (it: InstanceRow): boolean =>
     replicas.nowMs >= (it.keepsRoomMs ?? Infinity) && makesRoom(state, replicas);
   // Nor must a larger one keep an old instance that has crashed from what is kept for it.
