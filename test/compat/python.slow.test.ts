@@ -5,6 +5,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { Operator } from "../../worker/sdk/index.ts";
 import {
   endEverything,
+  freePort,
   newFolder,
   rimrock,
   says,
@@ -52,6 +53,8 @@ async function startWithAgent(): Promise<void> {
   };
   env = { RIMROCK_TOKEN: await create("framework", "--principal", "python") };
   const args = ["--resources", "cpus:4;mem:2048", "--join", await create("join")];
+  // During a restart, another test's agent could take the default port, and reject our executor.
+  args.push("--port", String(await freePort()));
   const workDir = newFolder();
   restartAgent = () => {
     agent = startAgent(url, workDir, args);
