@@ -30,8 +30,6 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
   "test/core/fair-shares/fair-shares.slow.test.ts": [
     { seed: 758869789, bug: "a claim lost the room that its last victims had freed" },
     { seed: 758869787, bug: "the judge measured spare CPUs too briefly for ties to even out" },
-    { seed: 31986, bug: "a subrole waited for another team's room instead of its sibling's" },
-    { seed: 32195, bug: "the judge allowed no time between a task and its successor" },
   ],
   "test/core/what-if-history.slow.test.ts": [
     { seed: 163262452, bug: "a what-if changed the next offer of the random policy" },

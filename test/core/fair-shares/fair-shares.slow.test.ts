@@ -42,6 +42,9 @@ test.each([
   [22968, "two frameworks of a role take turns, instead of taking another team's room"],
   [22931, "a short gang collects room away from the agents of its predecessor"],
   [22970, "a gang that follows its team does not take the next room of the client that it passes"],
+  [31986, "a subrole waits for its leading sibling's room, and not for another team's"],
+  [32195, "a team may be exactly one task below its share"],
+  [32669, "the last gang of a client that lags within its team does not count against the team"],
 ])("seed %i: %s", (seed) => expectFair(generate(seed)));
 
 const SPARE_PAIRS = [

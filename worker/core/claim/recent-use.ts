@@ -75,6 +75,8 @@ export function recentShifts(state: MasterState): readonly Shift[] {
     const claim = waitingClaim(state, successor);
     const ranMs = endMs - (task.launchedMs ?? endMs);
     if (claim === undefined || ranMs <= 0) continue;
+    // A gang that lags within its team is not above its share, and its team would lose the room.
+    if (claim.together && state.tables.plan.get(keyOf.claim(claim))?.catchUp?.leader) continue;
     const part = Math.min(PART_MAX, ranMs / (ranMs + Math.max(0, positionedMs - endMs)));
     shifts.push({
       client: claim,
