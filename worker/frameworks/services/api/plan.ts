@@ -223,12 +223,7 @@ function plannedService(visit: ServicesVisit, change: Described): PlannedService
   const notes = [...(isRolling ? rolloutNotes(state, spec, change) : []), ...data.notes];
   if (way?.type === "BORROWS") notes.unshift(loanNote({ isMigration: !isRolling }));
   if (way?.type === "STOPS_FIRST")
-    warnings.push(
-      stopFirstText({
-        stops: way.count,
-        kept: instances.filter(({ launch }) => launch).length - way.count,
-      }),
-    );
+    warnings.push(stopFirstText({ stops: way.count, kept: way.kept }));
   return {
     id,
     action: ACTIONS[kind],
@@ -296,8 +291,8 @@ function titleOf(
     const verb = isRollBack ? "Roll back" : isEdited ? "Update" : "Restart";
     if (outdated === 0) return `${verb} ${id} (${size}, no restarts needed)`;
     const count = everyAgent || pool ? outdated : to;
-    const stops = way?.type === "STOPS_FIRST" ? way.count : 0;
-    const kept = Math.min(rollingBounds(spec, { count, isRollBack }).minHealthy, outdated - stops);
+    const left = way?.type === "STOPS_FIRST" ? way.kept : outdated;
+    const kept = Math.min(rollingBounds(spec, { count, isRollBack }).minHealthy, left);
     const pace = kept > 0 ? `keeping at least ${kept} running` : "with possible downtime";
     return `${verb} ${id} (replaces ${counted(outdated)}, ${set ? "one at a time" : pace})`;
   }

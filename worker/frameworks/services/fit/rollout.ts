@@ -15,6 +15,7 @@ import { definitionOf, instancesOfService } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import {
   fitsRoomOf,
+  freesEnough,
   mayBorrowOnce,
   quarterOf,
   stopFirstCount,
@@ -37,7 +38,9 @@ export interface Wish {
 /** What a rollout that lacks room does if it preempts nothing. */
 export type Way =
   | { readonly type: "BORROWS" }
-  | { readonly type: "STOPS_FIRST"; readonly count: number }
+  | { readonly type: "STOPS_FIRST"; readonly count: number; readonly kept: number }
+  /** It goes on in the room of the instances that it scales down by. */
+  | { readonly type: "SHRINKS" }
   /** `remedy` is set if preempting other teams would not help. */
   | { readonly type: "STALLS"; readonly remedy: string | undefined };
 
@@ -76,21 +79,24 @@ export function startOf(
 ): Start | undefined {
   const { spec, lenders } = wish;
   const [launched, old] = [launchedOf(state, spec.id), outdatedOf(state, wish)];
-  const isBeside = old.length > 0 && startsBeforeStopping(wish, launched.length);
-  if (staysInPlace(spec) || !(isBeside || lenders)) return undefined;
   const all = countOf(spec, launched.length);
+  const surplus = Math.max(0, old.length - all);
+  const isBeside = old.length > 0 && startsBeforeStopping(wish, launched.length - surplus);
+  if (staysInPlace(spec) || !(isBeside || lenders)) return undefined;
   const canaries = wish.isRollBack ? 0 : Math.min(spec.rimrock.canaries, all);
   const makesRoom = lenders ? mayBorrowOnce(spec) : !canaries && whenFullOf(spec) !== "wait";
+  const before = state.services.get(spec.id)?.spec;
+  if (makesRoom && surplus > 0 && before && freesEnough(spec, before, all)) return undefined;
   const mayStop =
     makesRoom &&
     !lenders &&
     whenFullOf(spec) === "stop-first" &&
     old.every((it) => fitsRoomOf(spec, definitionOf(state, it).spec));
-  // Instances that it lacks already count as stopped.
-  const spare = stopFirstCount(spec, all) - (all - launched.length);
+  // Instances that it lacks already, or scales down by, count as stopped.
+  const spare = stopFirstCount(spec, all) - Math.abs(all - launched.length);
   const stops = mayStop ? (old.some(isServing) ? spare : old.length) : 0;
   // With room for fewer than a quarter, an update still stops instances to keep its pace.
-  const count = canaries || (stops > 0 ? quarterOf(all) : 1);
+  const count = canaries || (stops > 0 ? Math.max(1, quarterOf(all) - surplus) : 1);
   const homeId = homeOf(state, spec)?.agentId;
   const isFixed = needs.parts.some(({ ports }) => ports?.some(Boolean));
   const excluded = new Set([
@@ -106,11 +112,13 @@ export function startOf(
   const way: Way = check.fitsWithLoans(needs, count, { excluded, loans })
     ? { type: "BORROWS" }
     : stops > 0
-      ? { type: "STOPS_FIRST", count: stops }
-      : {
-          type: "STALLS",
-          remedy: quota ?? (check.survey.machines.some(suits) ? undefined : AGENT_ADVICE),
-        };
+      ? { type: "STOPS_FIRST", count: stops, kept: launched.length - surplus - stops }
+      : surplus > 0 && !canaries
+        ? { type: "SHRINKS" }
+        : {
+            type: "STALLS",
+            remedy: quota ?? (check.survey.machines.some(suits) ? undefined : AGENT_ADVICE),
+          };
   const reclaims = way.type === "STALLS" && (makesRoom || canaries > 0 || lenders !== undefined);
   const agents = homeId ? [homeId] : undefined;
   return { way, demand: { needs, count, reclaims, agents, isBrief: canaries === 0 } };

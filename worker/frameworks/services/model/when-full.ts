@@ -1,7 +1,12 @@
 /** What a definition lets an update do on a full cluster. The engine and its plans share this. */
 
 import type { RimrockOptions } from "../../../protocol/services/policies.ts";
-import { isPod, type RunSpec, schedulingOf } from "../../../protocol/services/run-spec.ts";
+import {
+  instancesOf,
+  isPod,
+  type RunSpec,
+  schedulingOf,
+} from "../../../protocol/services/run-spec.ts";
 import { type Needs, totalScalars } from "../../../sdk/placement/needs.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import { needsOf } from "./needs.ts";
@@ -42,6 +47,11 @@ export function quarterOf(count: number): number {
 export function stopFirstCount(spec: RunSpec, count: number): number {
   const spare = count - Math.max(1, spec.rimrock.keep ?? 0);
   return whenFullOf(spec) === "stop-first" ? Math.max(0, Math.min(quarterOf(count), spare)) : 0;
+}
+
+/** Whether an update that scales down to `count` keeps its pace in the room that this frees. */
+export function freesEnough(spec: RunSpec, old: RunSpec, count: number): boolean {
+  return instancesOf(old) - count >= quarterOf(count) && fitsRoomOf(spec, old);
 }
 
 /** Whether an instance of `spec` can start wherever one of `old` has stopped. */

@@ -6,12 +6,13 @@ import {
   serviceClaimId,
   VOLUME_CLAIM_PREFIX,
 } from "../../../../protocol/claim-limits.ts";
+import { instancesOf } from "../../../../protocol/services/run-spec.ts";
 import { Spread } from "../../../../sdk/placement/spread.ts";
 import type { Wishes } from "../../../core/claims.ts";
 import type { Pending } from "../../../core/pending.ts";
 import { needsFor } from "../../../core/tenants.ts";
 import { needsOf } from "../../model/needs.ts";
-import { fitsRoomOf } from "../../model/when-full.ts";
+import { fitsRoomOf, freesEnough } from "../../model/when-full.ts";
 import { provenOf } from "../autoscaling/pool.ts";
 import { findStandalone } from "../facts/copies.ts";
 import { isTied, projectNeeds, tiedServices } from "../facts/home.ts";
@@ -157,7 +158,8 @@ function pendingOf(
   if (first === undefined) return undefined;
   const definition = definitionAt(state, id, first.version);
   const { spec } = definition;
-  if (spec.role !== role) return undefined;
+  const most = isDemand ? Infinity : claimLimitOf(state, replicas, first);
+  if (spec.role !== role || most <= 0) return undefined;
   const alike = waiting.filter((it) => it.version === first.version && !it.site === !first.site);
   const agents = first.site && [...new Set(alike.flatMap(({ site }) => site?.agentId ?? []))];
   const peers = () => replicas.active.filter(({ revision }) => revision === first.revision);
@@ -175,7 +177,7 @@ function pendingOf(
     ...one,
     ...(!isDemand && { loans: lendersFor(state, replicas, first), reclaims: reclaimed > 0 }),
     ...(scalars && { needs: { ...one.needs, parts: [{ scalars }], volumes: [] } }),
-    count: agents?.length ?? Math.min(alike.length, reclaimed || Infinity),
+    count: agents?.length ?? Math.min(alike.length, reclaimed || most),
     isKept,
     claimAfterMs: isKept ? CLAIM_KEPT_AFTER_MS : CLAIM_AFTER_MS,
     // It would decline what is kept for it while it waits for other agents' offers.
@@ -192,6 +194,16 @@ function pendingOf(
       isTied(state, spec) &&
       (homeId ? { agents: [homeId] } : { needs: projectNeeds(state, definition), count: 1 })),
   };
+}
+
+/** An update that scales down claims only the room that it frees, since more might preempt. */
+function claimLimitOf(state: State, replicas: Replicas, { revision }: InstanceRow): number {
+  const { target, definition, active, leaving } = replicas;
+  if (!target.provedVersion || revision !== definition.revision) return Infinity;
+  const { spec } = definitionAt(state, target.id, target.provedVersion);
+  if (!makesRoom(state, replicas) || !freesEnough(definition.spec, spec, target.count))
+    return Infinity;
+  return instancesOf(spec) - leaving.length - active.filter(({ launch }) => launch).length;
 }
 
 /** The waiting instance whose version the service claims for. */
