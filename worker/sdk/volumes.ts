@@ -49,6 +49,7 @@ export class Volumes extends RouteGroup {
       avoid?: string | undefined;
       member?: number | undefined;
       temporary?: boolean;
+      plan?: boolean;
     } & CallOptions,
   ): Promise<VolumeList> {
     return this.routes.call("POST /volumes/create", { ...options, service });

@@ -238,11 +238,12 @@ test("a drain that marks the agent gone ends its wait with 0", async () => {
 });
 
 test("a plan that has become outdated is not run", async () => {
-  const { cluster, connect, operator, stateOfA } = await open([app("web")]);
+  const { cli, cluster, connect, operator, stateOfA } = await open([app("web")]);
   const plan = await cluster.until(planRetirement(connect(), { agent: "a" }));
-  const onA = { constraints: [["hostname", "IS", "a"]] };
-  await cluster.until(operator.services.deploy(app("/db", { ...OWN, ...onA })));
+  await cli("agent deactivate b");
+  await cluster.until(operator.services.deploy(app("/db", OWN)));
   await cluster.advance(10_000);
+  await cli("agent reactivate b");
   await expect(cluster.until(plan.run())).rejects.toThrow("has changed; review the new plan");
   expect(await stateOfA()).toBe("ACTIVE");
 });
@@ -275,4 +276,11 @@ test("a volume moves without crypto.randomUUID, which a page on plain HTTP lacks
   const ids = [timingOf({}).uuid(), timingOf({}).uuid()];
   vi.unstubAllGlobals();
   expect([ids[0], new Set(ids).size]).toEqual([expect.stringMatching(/^[\da-f-]{36}$/), 2]);
+});
+
+test("a retirement works with a control plane that cannot plan a volume's move", async () => {
+  const { connect, retire, stateOfA } = await open([app("db", OWN)]);
+  const rejection = () => new Response("Unknown parameter 'plan'.", { status: 400 });
+  await retire(connect(({ url }, send) => (/create.*plan=/.test(url) ? rejection() : send())));
+  expect(await stateOfA()).toBe("GONE");
 });

@@ -15,7 +15,14 @@ const MIGRATES = { rimrock: { before: "./migrate" } };
 const CANARIES = { rimrock: { canaries: 2 } };
 
 /** Three machines have four slots each. With `full: "cpus"`, they have memory to spare. */
-async function crowded({ full = "mem", lines = [], names = ["web"], queue = 500, ...web } = {}) {
+async function crowded({
+  full = "mem",
+  lines = [],
+  names = ["web"],
+  queue = 500,
+  migrates = false,
+  ...web
+} = {}) {
   const resources = `cpus:4;disk:1000;mem:${full === "mem" ? 4_096 : 16_384}`;
   const inRack = (rack) => ({ resources, attributes: `rack:${rack}` });
   const seen = { master: undefined };
@@ -30,7 +37,7 @@ async function crowded({ full = "mem", lines = [], names = ["web"], queue = 500,
   const base = { kind: "service", role: "shop", ports: ["http"], healthChecks, ...SLOT, ...web };
   const deploy = (fields, options) => {
     const file = names.map((name) => ({ ...base, name, command: "./serve 2", ...fields }));
-    return cluster.wait(services.deploy(file, options));
+    return cluster.wait(services.deploy(migrates ? withMigration(file[0]) : file, options));
   };
   const tasks = (prefix, state = "running") =>
     cluster.ran().filter((it) => it.command.startsWith(prefix) && it.state === state);
@@ -57,6 +64,16 @@ async function crowded({ full = "mem", lines = [], names = ["web"], queue = 500,
     for (const [, line] of commands) await cluster.cli(line.replace("TEAM", "ml"));
   }
   return { cluster, services, deploy, tasks, watch, follow };
+}
+
+/** What `depends_on` with `service_completed_successfully` becomes. */
+function withMigration(web) {
+  const once = { kind: "service", name: "shop/once", role: "shop", command: "./migrate", ...SLOT };
+  const dependsOn = { "/shop/once": { condition: "completed" } };
+  return [
+    { ...once, env: { FOR: web.command }, rimrock: { restart: "no" } },
+    { ...web, dependencies: ["/shop/once"], rimrock: { dependsOn } },
+  ];
 }
 
 const textOf = ({ services }) =>
@@ -86,6 +103,12 @@ describe("the plan of an update", () => {
     [/preempts/, { lines: PRIORITY }, EXPLICIT],
     [/preempts/, { lines: PRIORITY }, { instances: 3 }],
     [/preempts/, { lines: GUARANTEE, instances: 6 }, EXPLICIT],
+    [/^(?!.*preempts)/, { lines: PRIORITY, instances: 3 }, { instances: 2 }],
+    [/^(?!.*preempts)/, { lines: PRIORITY, instances: 7, full: "cpus" }, { instances: 5 }],
+    [/preempts/, { lines: PRIORITY, instances: 9 }, { instances: 8 }],
+    [/preempts/, { lines: PRIORITY, instances: 3 }, { instances: 2, ...EXPLICIT }],
+    [/^(?!.*stall)/, { instances: 3 }, { instances: 2, ...EXPLICIT }],
+    [/keeping at least 7 .*1 instance stops/, { instances: 9 }, { instances: 8 }],
     [/stall/, {}, {}],
     [/stall/, { lines: SHARE, full: "cpus" }, EXPLICIT],
     [/stall/, { lines: SHARE, instances: 5 }, CANARIES],
@@ -137,6 +160,42 @@ describe("the plan of an update", () => {
     await it.deploy({ upgradeStrategy: { minimumHealthCapacity } });
     await it.watch(120);
     expect(it.tasks("./serve 2").length).toBe(instances);
+  });
+
+  test.each([
+    [/borrow/, { full: "cpus" }, 3, 3],
+    [/keeping at least 2 .*1 instance stops/, {}, 3, 3],
+    [/keeping at least 2 .*1 instance stops/, {}, 3, 1],
+    [/preempts/, { lines: SHARE }, 1, 1],
+    [/stall/, {}, 1, 1],
+  ])(
+    "says %s for %j and a pool of %i, with a minimum of %i",
+    async (expected, options, size, min) => {
+      const poolOf = (min) => ({
+        rimrock: { pool: { min, max: 6, idleSeconds: 3_600, cpu: { targetPercent: 50 } } },
+      });
+      const it = await crowded({ ...options, ...poolOf(size) });
+      const text = textOf((await it.deploy(poolOf(min))).plan);
+      const fewest = await it.watch(180);
+      expect(text).toMatch(expected);
+      expect(fewest).toBe(/1 instance stops/.test(text) ? size - 1 : size);
+      expect(it.tasks("./serve 2")).toHaveLength(/stall/.test(text) ? 0 : size);
+      expect(it.tasks("./train", "killed").length > 0).toBe(/preempts/.test(text));
+    },
+  );
+
+  test.each([
+    [/borrows the CPUs of a running service/, { full: "cpus" }],
+    [/preempts/, { lines: SHARE }],
+    [/no room for the task/, {}],
+  ])("says %s for a Compose migration and %j", async (expected, options) => {
+    const it = await crowded({ ...options, migrates: true, names: ["shop/web"], instances: 2 });
+    const { plan } = await it.deploy({});
+    const text = textOf({ services: plan.services.filter(({ id }) => id === "/shop/once") });
+    expect(text).toMatch(expected);
+    await it.watch(240);
+    expect(it.tasks("./serve 2")).toHaveLength(/no room/.test(text) ? 0 : 2);
+    expect(it.tasks("./train", "killed").length > 0).toBe(/preempts/.test(text));
   });
 
   test("passes another team's waiting gang", async () => {
@@ -226,6 +285,23 @@ describe("the plan of a drain", () => {
     }
   });
 
+  test("compares the notice with the deadline", async () => {
+    const it = await crowded({ lines: ["role preemptible ml=15min"] });
+    const [{ agent }] = it.tasks("./serve");
+    const said = async (line) =>
+      (await it.cluster.cli(`agent ${line} ${agent}`).catch(String)).replace(/\s+/g, " ");
+    const late = /deadline well above 15 min/;
+    for (const verb of ["drain", "retire"]) {
+      expect(await said(`${verb} --plan`)).toMatch(late);
+      expect(await said(`${verb} --plan --deadline 20m`)).not.toMatch(late);
+    }
+    expect(await said("retire --yes")).toMatch(/cannot move/);
+    expect(await said("drain --plan --deadline 15m")).toMatch(late);
+    await said("drain --yes --deadline 20m");
+    expect(await said("retire --plan")).not.toMatch(late);
+    expect([await it.watch(1_000), it.tasks("./serve", "killed").length]).toEqual([1, 1]);
+  });
+
   test("lets a retirement through once its advice is followed", async () => {
     const it = await crowded({ instances: 6 });
     const retire = () => it.cluster.cli("agent retire a --yes", { within: "2h" });
@@ -266,7 +342,11 @@ test.each([[{ persistent: { size: 10 } }], [{ shared: { name: "data", size: 10 }
     const replacement = { service: "/app/db", agent: "auto", fill: (to) => to.stopWriters() };
     const { operator } = it.cluster;
     const move = () => it.cluster.wait(replaceVolumes({ operator }, replacement), { within: "1h" });
+    const plan = () => it.cluster.cli(`agent retire ${agent} --plan --discard-data`);
+    await expect(plan()).rejects.toThrow(/has\s+room\s+for\s+\/app\/db.*--to/s);
     await it.follow(await move().catch(({ message }) => message.split("fair share")[0]));
+    await plan();
+    expect((await it.cluster.wait(operator.volumes.list())).volumes).toHaveLength(1);
     await move();
     expect(it.tasks("./serve").map((task) => task.agent === agent)).toEqual([false]);
   },

@@ -180,6 +180,8 @@ export interface ServiceRoutes {
       readonly member?: number | undefined;
       /** Unless they are attached by then, the next such request for the service deletes them. */
       readonly temporary?: boolean | undefined;
+      /** Only checks `agent`, and creates nothing. */
+      readonly plan?: boolean | undefined;
     };
     response: volumes.Volumes;
   };

@@ -4,13 +4,16 @@ import { printable } from "../../protocol/file-name.ts";
 import type { ListedAgent } from "../../protocol/records/lists.ts";
 import { INGRESS_SERVICE } from "../../protocol/router.ts";
 import type { DrainedService } from "../../protocol/services/answers.ts";
+import { withDeadline } from "../../protocol/services/drain-deadline.ts";
 import { writtenHostPathsOf } from "../../protocol/services/run-spec.ts";
 import type { Volume } from "../../protocol/services/volumes.ts";
 import { SchedulerError } from "../error.ts";
 import type { HandOver } from "../ingress/hand-over.ts";
+import { reasonOf } from "../operation.ts";
 import type { Operator } from "../operator.ts";
 import { allPages } from "../pages.ts";
 import { type AgentData, dataOn, lossesOf, unlessMissing } from "./data.ts";
+import type { FoundAgent } from "./find.ts";
 
 export interface Remains {
   readonly movable: readonly Volume[];
@@ -20,7 +23,11 @@ export interface Remains {
   readonly paths: readonly string[];
 }
 
-export async function remainsOn(operator: Operator, id: string): Promise<Remains> {
+export async function remainsOn(
+  operator: Operator,
+  { id, drain }: FoundAgent,
+  deadlineMs: number | undefined,
+): Promise<Remains> {
   const { services } = operator;
   const { volumes, ...rest } = await dataOn(operator, id);
   const [movable, others]: [Volume[], Volume[]] = [[], []];
@@ -39,7 +46,28 @@ export async function remainsOn(operator: Operator, id: string): Promise<Remains
     for (const path of found ? writtenHostPathsOf(found.definition) : [])
       paths.push(printable(`${path} (${service})`));
   }
-  return { movable, unmovable: { ...rest, volumes: others }, services: plan.services, paths };
+  const { started = "", moving_until } = drain ?? {};
+  const currentMs = moving_until ? Date.parse(moving_until) - Date.parse(started) : undefined;
+  const drained = withDeadline(plan.services, deadlineMs ?? currentMs);
+  return { movable, unmovable: { ...rest, volumes: others }, services: drained, paths };
+}
+
+/** A message, if no other agent can take one of the volumes. Each is checked on its own. */
+export async function lackOfDestination(
+  { volumes }: Operator,
+  { movable }: Remains,
+): Promise<string | undefined> {
+  for (const { name, shared_by, service, member, agent_id: avoid } of movable) {
+    try {
+      await volumes.create(shared_by?.[0] ?? service, { agent: "auto", avoid, member, plan: true });
+    } catch (error) {
+      // An older control plane rejects `plan`, and a viewer may not ask. The move itself checks.
+      if (!SchedulerError.is(error)) throw error;
+      if (error.status === 409)
+        return `volume ${name} cannot move. ${reasonOf(error).replace("--agent", "--to")}`;
+    }
+  }
+  return undefined;
 }
 
 export function isAttached({ state }: Volume): boolean {

@@ -20,6 +20,7 @@ import {
   DataLossError,
   dataObstacles,
   isAttached,
+  lackOfDestination,
   type Remains,
   remainsOn,
   stepsOf,
@@ -126,7 +127,8 @@ async function survey(
     deadlineMs,
     discardData: discardData === true,
   };
-  const remains = await remainsOn(operator, agent.id);
+  const remains = await remainsOn(operator, agent, deadlineMs);
+  const lack = target ? undefined : await lackOfDestination(operator, remains);
   const ingress = await planHandOver(operator, agent.hostname, target?.hostname);
   const ends = remains.movable.length > 0 ? [agent.id, target?.id ?? agent.id] : [];
   const risk = await riskOfCopy(operator, ends);
@@ -148,6 +150,7 @@ async function survey(
       checkData(context, { ...unmovable, paths, risk });
       checkCapacity(remains, agent);
       checkDrainable(agent, remains);
+      if (lack) fail(lack);
     },
   };
 }
@@ -231,7 +234,7 @@ function checkData({ discardData }: Retirement, atStake: AtStake): void {
 
 /** Data can appear at any time after the plan, so every new list is checked. */
 async function checkedRemains(context: Retirement): Promise<Remains> {
-  const remains = await remainsOn(context.operator, context.agent.id);
+  const remains = await remainsOn(context.operator, context.agent, context.deadlineMs);
   checkData(context, { ...remains.unmovable, paths: remains.paths });
   return remains;
 }

@@ -5,6 +5,7 @@ import { DRAIN_DEADLINE_SECONDS, DRAIN_SECONDS_MAX } from "../../../../worker/pr
 import { type ListedBudget, shortfallOf } from "../../../../worker/protocol/records/budgets.ts";
 import { batchWorkOf } from "../../../../worker/protocol/run-tasks.ts";
 import type { DrainedService } from "../../../../worker/protocol/services/answers.ts";
+import { withDeadline } from "../../../../worker/protocol/services/drain-deadline.ts";
 import { serviceOf } from "../../../../worker/protocol/services/framework.ts";
 import {
   awaitDrained,
@@ -140,7 +141,7 @@ async function confirm(
 ): Promise<void> {
   const ids = agents.map(({ id }) => id);
   const names = agents.map(({ label }) => label).join(", ");
-  const disrupted = values.now ? [] : await disruptions(context, ids);
+  const disrupted = values.now ? [] : await disruptions(context, ids, values);
   for (const { id, message } of disrupted) warn(context, printable(`${id}: ${message}`));
   for (const id of values["mark-gone"] ? ids : []) await warnOfData(context, id);
   if (values.yes) return;
@@ -151,10 +152,11 @@ async function confirm(
 async function disruptions(
   context: CommandContext,
   ids: readonly string[],
+  values: Values,
 ): Promise<readonly Pick<DrainedService, "id" | "message">[]> {
   const budgets = (await budgetsOn(context, ids)).filter((it) => shortfallOf(it) > 0);
   return [
-    ...(await disruptedServices(context, ids)),
+    ...(await disruptedServices(context, ids, values)),
     ...budgets.map((it) => ({
       id: `budget '${it.key}' of ${it.framework.name}`,
       message: budgetVerdict(it, { now: false }),
@@ -195,10 +197,11 @@ function budgetVerdict(budget: ListedBudget, { now }: Pick<Values, "now">): stri
 async function disruptedServices(
   context: CommandContext,
   ids: readonly string[],
+  { deadline }: Values,
 ): Promise<readonly DrainedService[]> {
   try {
     const { services } = await context.operator.services.drainPlan(ids);
-    return services.filter(({ disrupted }) => disrupted);
+    return withDeadline(services, deadline).filter(({ disrupted }) => disrupted);
   } catch (error) {
     if (!SchedulerError.is(error) || error.status === undefined || error.status === 401)
       throw error;
@@ -231,7 +234,7 @@ function durationMessage(ms: number): { seconds: bigint; nanos: number } {
 async function printPlan(
   context: CommandContext,
   ids: readonly string[],
-  { now }: Values,
+  { now, deadline }: Values,
 ): Promise<number> {
   const { operator, terminal } = context;
   const fields = ["id", "name", "framework"] as const;
@@ -245,7 +248,8 @@ async function printPlan(
     live.push(...page.tasks);
     unlisted += page.count - page.tasks.length;
   }
-  const { services } = now ? { services: [] } : await operator.services.drainPlan(ids);
+  const plan = now ? { services: [] } : await operator.services.drainPlan(ids);
+  const services = withDeadline(plan.services, deadline);
   const planned = new Set<string | undefined>(services.map(({ id }) => id));
   const tasks = live.filter((task) => !planned.has(serviceOf(task)));
   if (unlisted > 0) warn(context, `${counted(unlisted, "more task")} not listed`);

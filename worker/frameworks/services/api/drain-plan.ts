@@ -102,7 +102,8 @@ function withRoom(check: FitCheck, move: Move, { agents, noticeMs }: Room): Move
 
 function withNotice(service: DrainedService, noticeMs: number | undefined): DrainedService {
   if (noticeMs === undefined) return service;
-  return { ...service, message: `${preemptionText(noticeMs)} ${service.message}` };
+  const message = `${preemptionText(noticeMs)} ${service.message}`;
+  return { ...service, message, notice_seconds: noticeMs / 1_000 };
 }
 
 function planOf(planning: Planning, replicas: Replicas): DrainedService | undefined {

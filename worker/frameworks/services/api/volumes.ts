@@ -119,9 +119,10 @@ export function oneVolume(asking: Asking<"GET /volumes/volume">): Volume {
 export async function createVolumes(asking: Asking<"POST /volumes/create">): Promise<Volumes> {
   const { env: visit } = asking;
   const table = { service: anyText, agent: anyText, member: wholeNumber({ min: 0, max: 99_999 }) };
-  const { service, agent, member, temporary, avoid } = parametersOf(asking, {
+  const { service, agent, member, temporary, avoid, plan } = parametersOf(asking, {
     ...table,
     avoid: anyText,
+    plan: truth,
     temporary: truth,
   });
   const definition = serviceNamed(visit, required(service, "service"));
@@ -141,6 +142,7 @@ export async function createVolumes(asking: Asking<"POST /volumes/create">): Pro
       409,
       `Agent ${hostname} is ${agentStateWord({ state })}, so volumes cannot be created on it.`,
     );
+  if (plan) return { volumes: [] };
   const command = { type: "CREATE_VOLUMES", serviceId, agentId, hostname, member } as const;
   return changeVolumes(visit, { ...command, isForFilling: temporary });
 }

@@ -3,6 +3,7 @@ import { useState } from "hono/jsx/dom";
 import { DRAIN_DEADLINE_SECONDS } from "../../../protocol/limits.ts";
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
 import type { DrainPlan } from "../../../protocol/services/answers.ts";
+import { withDeadline } from "../../../protocol/services/drain-deadline.ts";
 import { formatDuration } from "../../../std/duration.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { call, send } from "../../client/api.ts";
@@ -53,7 +54,13 @@ export function DrainDialog(agent: NamedAgent & Pick<ListedAgent, "drain">) {
       act={act}
     >
       <EvictionPreview read={read} plan={plan.data} />
-      {!isNow && <Loaded read={plan} what="the effect on services" show={servicesText} />}
+      {!isNow && (
+        <Loaded
+          read={plan}
+          what="the effect on services"
+          show={(it) => servicesText(it, deadlineMs)}
+        />
+      )}
       {isKilling && (
         <p>
           The tasks are already stopping. You can shorten their grace period, but not extend it.
@@ -115,7 +122,8 @@ function startDrain(id: string, terms: DrainTerms): Promise<unknown> {
   });
 }
 
-function servicesText({ services }: DrainPlan) {
+function servicesText(plan: DrainPlan, deadlineMs: number | undefined) {
+  const services = withDeadline(plan.services, deadlineMs);
   const disrupted = services.filter((it) => it.disrupted);
   const moved = services.filter((it) => it.action === "move" && !it.disrupted).length;
   return (
