@@ -17,13 +17,13 @@ import { status } from "../cli/commands/status.ts";
 import { taskCommands } from "../cli/commands/task/task.ts";
 import { volumeCommands } from "../cli/commands/volume.ts";
 import { whyCommands } from "../cli/commands/why.ts";
-import { EXIT_USAGE } from "../cli/toolkit/command.ts";
+import { type Command, EXIT_USAGE } from "../cli/toolkit/command.ts";
 import { runCli } from "../cli/toolkit/command-line/cli.ts";
 
 /** These start programs, or change the agent's own files. */
 const LEFT_OUT = ["service proxy", "agent upgrade"];
 
-const commands = [
+const COMMANDS = [
   apply,
   ...serviceCommands,
   ...jobCommands,
@@ -41,13 +41,12 @@ const commands = [
   status,
 ].filter(({ name }) => !LEFT_OUT.includes(name));
 
-const NOUNS = [...new Set(commands.map(({ name }) => name.replace(/ .*/, "")))];
-
 interface Surroundings {
   readonly master: string;
   readonly transport: Transport;
   readonly timing: ClockOptions;
   readonly input: string;
+  readonly commands?: readonly Command[] | undefined;
 }
 
 interface Outcome {
@@ -58,10 +57,11 @@ interface Outcome {
 
 export async function runInProcess(
   argv: readonly string[],
-  { master, transport, timing, input }: Surroundings,
+  { master, transport, timing, input, commands = COMMANDS }: Surroundings,
 ): Promise<Outcome> {
-  if (!NOUNS.includes(argv[0] ?? "") || LEFT_OUT.includes(argv.slice(0, 2).join(" "))) {
-    const stderr = `A test can run these commands: ${NOUNS.join(", ")} (except ${LEFT_OUT.join(" and ")}).`;
+  const nouns = [...new Set(commands.map(({ name }) => name.replace(/ .*/, "")))];
+  if (!nouns.includes(argv[0] ?? "") || LEFT_OUT.includes(argv.slice(0, 2).join(" "))) {
+    const stderr = `A test can run these commands: ${nouns.join(", ")} (except ${LEFT_OUT.join(" and ")}).`;
     return { exitCode: EXIT_USAGE, stdout: "", stderr };
   }
   const [out, err]: [Buffer[], Buffer[]] = [[], []];

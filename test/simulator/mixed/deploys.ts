@@ -37,7 +37,7 @@ export function* judgeUpdates(moments: readonly Moment[]) {
     const before = new Moment(last.history, at - 0.001);
     const work = before.works.find((it) => it.name === name && it.warmUp);
     if (!work || before.notice(work) || healthyIn(before, work) < work.instances) continue;
-    const notice = Math.max(0, ...last.all("notice").map((it) => it.value));
+    const notice = last.longestNotice();
     const until =
       at + (lasts ?? BEGIN_SECONDS + work.instances * (work.warmUp + ROUND_SECONDS + notice));
     const disturbs = (it) =>
@@ -63,6 +63,12 @@ export function* judgeUpdates(moments: readonly Moment[]) {
     if (end && mustFinish && end.tasksOf(work).some(isOld))
       yield `${name} has not finished its update at ${end.at} s`;
   }
+}
+
+/** Every report comes before the default deadline, once a declared wait has extended that. */
+export function* judgeDeadlines([{ history }]: readonly Moment[]) {
+  for (const { at, rolledBack = [] } of history.reports)
+    for (const name of rolledBack) yield `${name} was rolled back before ${at} s`;
 }
 
 function healthyIn(now: Moment, work: Work): number {

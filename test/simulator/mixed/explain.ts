@@ -24,8 +24,10 @@ export function scenarioText({ actions, ...rest }: Scenario): string {
 export function timelineText({ actions, tasks, powered, reports }: History): string {
   const events: { at: number; text: string; machine?: string }[] = [];
   const add = (at: number, text: string, machine?: string) => events.push({ at, text, machine });
-  for (const { at, type, name, role, machine } of actions)
+  for (const { at, type, name, role, machine, plan } of actions) {
     add(at, `> ${type} ${name ?? role ?? ""}`, machine);
+    if (plan) add(at, `plan: ${JSON.stringify(plan)}`);
+  }
   for (const { end, name, state = "is off", machine } of [...tasks, ...powered])
     if (end < Infinity) add(end, `${name} ${state}`, machine);
   for (const { start, name, machine } of [...powered, ...tasks])

@@ -2,23 +2,12 @@
  * Each seed turns on a random subset of the features. A feature brings the work that makes it
  * matter, and aims at the work of other features, since independent choices would seldom meet.
  */
-import { type Prng, prng } from "../../../worker/std/prng.ts";
-import { sum } from "../../core/fair-shares/stories/story.ts";
+import { prng } from "../../../worker/std/prng.ts";
 import { CLOUD, RACK } from "../../fleets/site.ts";
 import { isFullSeed } from "../../support/endless-queue.ts";
-import {
-  type Action,
-  ENDLESS,
-  isService,
-  type Machine,
-  type Scenario,
-  TIMES,
-  teamOf,
-  type Work,
-} from "./scenario.ts";
+import { CROWD_AT, Draft } from "./draft.ts";
+import { type Scenario, SLOW, TIMES, teamOf } from "./scenario.ts";
 
-/** Team `a` fills the cluster at this time. Work that comes earlier has room. */
-const CROWD_AT = 40;
 /** On every machine, these leave enough for all the work without `mem` that has CPUs. */
 const LARGE_MEMS = [3_500, 7_000];
 
@@ -245,6 +234,42 @@ const FEATURES = {
         lasts: it.pick(20, 180),
       });
   },
+  newRoom(it) {
+    const { name: of, role, cpus, host } = it.deployable({});
+    const extra = it.pick({ kind: "canary" }, { kind: "oneOff", seconds: 30 });
+    it.submit({ of, role, cpus, host, instances: 1, ...extra });
+  },
+  plans(it) {
+    // With little free memory, or without a deadline, an update cannot borrow.
+    const kind = it.pick({}, { mem: 3_500 }, { mem: 7_000 }, { mem: 7_000 }, { makesRoom: false });
+    it.add({ type: "update", name: it.deployable(kind).name });
+  },
+  drains: (it) => it.drain({ name: it.deployable({}).name, retires: it.oneIn(2) }),
+  scaleUps(it) {
+    const { name, instances } = it.deployable({ cpus: it.pick(1, 2) });
+    const at = it.between(120, 420);
+    it.add({ at: at - it.pick(20, 60), type: "scale", name, instances: instances + 2 });
+    if (it.oneIn(2)) it.drain({ at, name });
+    else it.add({ at, type: "update", name });
+  },
+  slowStarts(it) {
+    const waitsFor = !it.has("fleets") && it.oneIn(4) ? "boot" : "health";
+    const { name } = it.service({
+      cpus: 1,
+      instances: 1,
+      makesRoom: waitsFor === "health",
+      waitsFor,
+    });
+    it.add({ at: it.between(60, 150), type: "update", name });
+    if (waitsFor === "health") return;
+    it.fleets = [{ ...CLOUD, max: 1, idleSeconds: 30, startSeconds: SLOW.declared }];
+    it.bootSeconds = SLOW.takes;
+  },
+  wholeNodes(it) {
+    if (!it.has("daemons")) FEATURES.daemons(it);
+    const job = { slurm: it.pick("--exclusive", "--mem=0"), user: "slurm", usesNotice: false };
+    it.submit({ ...job, at: it.pick(5, it.time()), cpus: 1, instances: 1, seconds: 30 });
+  },
 } satisfies Record<string, (draft: Draft) => unknown>;
 
 export type Feature = keyof typeof FEATURES;
@@ -267,6 +292,9 @@ export const THEMES: Readonly<Record<string, readonly Feature[]>> = {
   room: ["full", "services", "volumes", "pools", "updates", "crashes", "refusals", "reboots"],
   memory: ["full", "memory", "schedules", "budgets", "rollbacks", "crashes"],
   deploying: ["full", "deploys", "memory", "updates"],
+  planning: ["full", "plans", "drains"],
+  growing: ["full", "newRoom", "scaleUps"],
+  declaring: ["full", "slowStarts", "wholeNodes"],
   machines: ["fleets", "daemons", "cuts", "masterRestarts"],
   shares: ["people", "rivals", "subroles", "weights", "reclaiming", "masterRestarts"],
 };
@@ -294,6 +322,12 @@ const FROM_SEED = {
   budgets: 110_000,
   rollbacks: 110_000,
   deploys: 150_000,
+  newRoom: 170_000,
+  plans: 170_000,
+  drains: 170_000,
+  scaleUps: 170_000,
+  slowStarts: 170_000,
+  wholeNodes: 170_000,
 };
 
 export function featuresOf(seed: number): Feature[] {
@@ -310,125 +344,6 @@ export function featuresOf(seed: number): Feature[] {
 export function generate(seed: number, features: readonly Feature[] = featuresOf(seed)): Scenario {
   const draft = new Draft(prng(seed).fork("scenario"), features);
   for (const name of FEATURE_NAMES) if (draft.has(name)) FEATURES[name](draft);
-  const { machines, fleets, actions } = draft;
-  return { seed, machines, fleets, actions: actions.toSorted((a, b) => a.at - b.at) };
-}
-
-type Wish = Partial<Work> & { at?: number };
-
-class Draft {
-  readonly machines: Machine[] = [];
-  readonly actions: Action[] = [];
-  fleets: Scenario["fleets"] = [];
-  readonly #random: Prng;
-  readonly #features: readonly Feature[];
-
-  constructor(random: Prng, features: readonly Feature[]) {
-    [this.#random, this.#features] = [random, features];
-    this.repeat(2, 3, () =>
-      this.machines.push({ name: `m${this.machines.length}`, cpus: this.pick(4, 4, 8) }),
-    );
-  }
-
-  has = (feature: Feature) => this.#features.includes(feature);
-  pick = <T>(...choices: T[]): T => choices[this.#random.below(choices.length)];
-  oneIn = (count: number) => this.#random.below(count) === 0;
-  between = (least: number, most: number) => least + this.#random.below(most - least + 1);
-  time = () => this.between(60, TIMES.storm);
-  works = () => this.actions.filter((it) => it.type === "submit");
-  add = (action: Partial<Action>) => this.actions.push({ at: this.time(), ...action } as Action);
-
-  repeat(least: number, most: number, add: () => unknown): void {
-    for (let left = this.between(least, most); left > 0; left--) add();
-  }
-
-  /** A command replaces a whole quota or policy, so features share one action. */
-  set(setting: Partial<Action>): void {
-    const same = this.actions.find((it) => it.type === setting.type && it.role === setting.role);
-    if (same) Object.assign(same, setting);
-    else this.add({ at: 0, ...setting });
-  }
-
-  role(...teams: string[]): string {
-    const team = this.pick(...teams);
-    if (!this.has("subroles")) return team;
-    const role = team + this.pick("/x", "/x", "/y", "");
-    if (role.endsWith("x")) this.set({ type: "priority", role, value: 10 });
-    return role;
-  }
-
-  submit({ kind = "run", ...wish }: Wish): Work {
-    const name = `${kind}${this.works().length}`;
-    const role = wish.role ?? this.role("a", "b", "b", "c");
-    this.add({ type: "submit", name, kind, role, usesNotice: this.oneIn(2), ...wish });
-    return this.works().at(-1);
-  }
-
-  batch(wish: Wish): Work {
-    const { seconds = this.pick(30, 120, 400) } = wish;
-    const limit = this.has("timeLimits") && { timeLimitSeconds: 2 * seconds };
-    const size = { cpus: this.pick(1, 1, 2, 3, 4), instances: this.pick(1, 2, 3, 6) };
-    return this.submit({
-      ...size,
-      seconds,
-      host: this.#host(),
-      ...wish,
-      fields: { ...limit, ...wish.fields },
-    });
-  }
-
-  queue(wish: Wish): Work {
-    return this.submit({ at: CROWD_AT, cpus: this.pick(1, 1, 2), instances: ENDLESS, ...wish });
-  }
-
-  service(wish: Wish): Work {
-    const size = { cpus: this.pick(1, 2, 2, 3), instances: this.pick(1, 1, 2) };
-    const makesRoom = this.has("deploys") || undefined;
-    return this.submit({
-      kind: "service",
-      at: 10,
-      makesRoom,
-      ...size,
-      host: this.#host(),
-      ...wish,
-    });
-  }
-
-  /** A service for a fault or a setting to aim at. */
-  target(): Work {
-    const services = this.works().filter((it) => isService(it) && it.role !== "ops" && !it.seconds);
-    return this.pick(...services) ?? this.service({});
-  }
-
-  fault(type: Action["type"], lasts: number): void {
-    const { name } = this.pick(this.target(), this.target(), this.pick(...this.works()));
-    this.add({ type, name, lasts });
-  }
-
-  /** It begins just after another action, while the control plane is busy with that. */
-  glitch(type: Action["type"], chance: number): void {
-    const { at = this.time() } = this.pick(...this.actions.filter((it) => it.at > 0)) ?? {};
-    this.add({ at, type, chance, lasts: this.pick(10, 40) });
-  }
-
-  /** The role asks for up to half of the cluster at once, sometimes behind a large gang. */
-  preemptFor(role: string): void {
-    this.set({ type: "notice", role: "a", value: this.pick(30, 120, 120) });
-    const [at, cpus] = [this.time(), this.pick(1, 1, 2, 3)];
-    const total = Math.max(
-      8,
-      sum(this.machines, (it) => it.cpus),
-    );
-    const count = Math.min(8, Math.floor(total / 2 / cpus));
-    const kind = this.pick("run", "run", "gang", "gang", "job", "service");
-    const instances = { run: this.pick(1, count), gang: 2 }[kind] ?? count;
-    if (this.oneIn(4))
-      this.batch({ at: at - 15, role, kind: "gang", cpus: 4, instances: total / 4 });
-    for (let left = count; left > 0; left -= instances)
-      this.submit({ at, role, kind, cpus, instances });
-  }
-
-  #host(): string | undefined {
-    return this.has("constraints") && this.oneIn(2) ? this.pick(...this.machines)?.name : undefined;
-  }
+  const { machines, fleets, bootSeconds, actions } = draft;
+  return { seed, machines, fleets, bootSeconds, actions: actions.toSorted((a, b) => a.at - b.at) };
 }

@@ -1,8 +1,9 @@
 /** All judges, by the word with which they report. Those of limits and reports are in this file. */
 
 import { sum, unique } from "../../core/fair-shares/stories/story.ts";
-import { borrowedIn, judgeUpdates } from "./deploys.ts";
+import { borrowedIn, judgeDeadlines, judgeUpdates } from "./deploys.ts";
 import { amountOf, Moment, type Placed, slotsFor, unitOf } from "./moment.ts";
+import { judgePlans, judgeRetirements } from "./plans.ts";
 import {
   judgeLoops,
   judgeRights,
@@ -14,6 +15,7 @@ import {
   STEP_SECONDS,
   throughout,
 } from "./progress.ts";
+import { judgeGrowth, judgeNewRoom, judgeWholeNodes } from "./room.ts";
 import {
   type History,
   isCrashing,
@@ -21,6 +23,7 @@ import {
   isService,
   makesClaims,
   RESOURCES,
+  SLOW,
   teamOf,
   type Work,
 } from "./scenario.ts";
@@ -40,6 +43,12 @@ const JUDGES: Record<string, (moments: Moments) => Iterable<string>> = {
   WAITS: judgeWaits,
   DISPLACED: judgeServices,
   UPDATE: judgeUpdates,
+  GROWN: judgeGrowth,
+  ROOM: judgeNewRoom,
+  PLAN: judgePlans,
+  RETIRE: judgeRetirements,
+  DEADLINE: judgeDeadlines,
+  EXCLUSIVE: judgeWholeNodes,
   UNSERVED: judgeRights,
   STOPPED: judgeVictims,
   REPEATED: judgeLoops,
@@ -171,6 +180,10 @@ function hasRecovered(moments: Moments, now: Moment, work: Work): boolean {
   const failures = now
     .started(work)
     .filter(({ state, end }) => ["failed", "lost"].includes(state) && end < now.at);
+  // Its new version runs, but is not healthy yet.
+  const isWarming = (it: Placed) =>
+    it.version > 0 && now.at < it.start + SLOW.takes + REPORT_SECONDS;
+  if (work.waitsFor === "health" && now.tasksOf(work).some(isWarming)) return false;
   // An instance gets no requests during its notice.
   const hasNotice = (it: Placed) =>
     it.state === "killed" && it.end <= now.at + now.notice(work) + 1;

@@ -19,6 +19,8 @@ import {
 /** For an agent to reconnect, and for the minute in which its tasks are then spared. */
 export const RECOVERY_SECONDS = 120;
 const BOOT_SECONDS_MAX = 160;
+/** A one-off task gives up after this time, unless it is preempting. */
+const ONE_OFF_SECONDS = 60;
 const FLEET_SIZE = { cpus: FLEET_CPUS, mem: FLEET_CPUS * MEM_PER_CPU };
 
 export type Placed = Work & Task;
@@ -44,6 +46,9 @@ export function slotsFor(
     // As in Mesos, a framework without the capability GPU_RESOURCES is not offered such machines.
     if (work.kind === "framework" && machine.gpus) return 0;
     const here = tasks.filter((it) => it.machine === machine.name);
+    // A Slurm job has all the memory that daemons leave.
+    const sharers = [work, ...here].filter(({ kind }) => kind !== "daemon");
+    if (sharers.length > 1 && sharers.some(({ slurm }) => slurm)) return 0;
     const counts = RESOURCES.filter((it) => work[it]).map((it) =>
       Math.floor(((machine[it] ?? 0) - amountOf(here, it)) / work[it]),
     );
@@ -71,10 +76,11 @@ export class Moment {
     this.works = this.all("submit").filter((it) => this.all("cancel", it).length === 0);
     this.running = history.tasks.filter((it) => it.start <= at && at < it.end).map(this.placed);
     this.fixed = history.machines
-      .filter(({ name }) => !this.all("death").some((it) => it.machine === name))
+      .filter(({ name }) => !this.isGone(name))
       .map((it) => ({ ...it, mem: it.cpus * MEM_PER_CPU }));
     const booted = history.powered.filter(
-      (it) => !it.hangs && it.start + BOOT_SECONDS_MAX <= at && at < it.end,
+      (it) =>
+        !it.hangs && it.start + (history.bootSeconds ?? 0) + BOOT_SECONDS_MAX <= at && at < it.end,
     );
     const named = history.fleets.flatMap(({ machines = [] }) => machines);
     this.machines = [
@@ -110,6 +116,14 @@ export class Moment {
     return this.actions.find((it) => it.type === type && it.role === role) ?? {};
   }
 
+  isGone(machine: string): boolean {
+    return this.actions.some((it) => it.machine === machine && (it.type === "death" || it.retires));
+  }
+
+  longestNotice(): number {
+    return Math.max(0, ...this.all("notice").map((it) => it.value));
+  }
+
   /** Whether no fault has been under way or wearing off in the last `seconds`. */
   isCalm(seconds = 0): boolean {
     return !this.actions.some((it) => this.at - seconds < it.at + it.lasts + RECOVERY_SECONDS);
@@ -117,6 +131,10 @@ export class Moment {
 
   /** How many more instances should run. */
   lacking(work: Work): number {
+    if (work.kind === "oneOff") {
+      const mayWait = this.at < work.at + 2 * ONE_OFF_SECONDS + this.longestNotice();
+      return Number(mayWait && this.started(work).length === 0);
+    }
     const current = this.tasksOf(work).filter((it) => it.version === this.version(work));
     if (work.kind === "daemon")
       return this.fixed.filter(({ name }) => !current.some((it) => it.machine === name)).length;
@@ -168,9 +186,7 @@ export class Moment {
     const isLent = ({ lends, role }: Action) =>
       lends && this.notice(work) && !this.waiting.some((it) => teamOf(it) === role);
     const quotas = this.all("quota").filter((it) => it.role === teamOf(work) || !isLent(it));
-    const lost = tasks.filter(({ machine }) =>
-      this.all("death").some((it) => it.machine === machine),
-    );
+    const lost = tasks.filter(({ machine }) => this.isGone(machine));
     return sum(quotas, ({ role, guarantee = 0 }) => {
       const kept = this.useOf(role, lost);
       const unused = Math.max(0, guarantee - this.useOf(role, tasks) + kept);

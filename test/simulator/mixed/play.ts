@@ -7,8 +7,19 @@ import { unreachable } from "../../../worker/std/assert.ts";
 import { prng } from "../../../worker/std/prng.ts";
 import { type Behavior, openSite, RACK } from "../../fleets/site.ts";
 import { QUEUE_FILTERS, queueFramework, queueTasks } from "../../support/endless-queue.ts";
+import {
+  agentOf,
+  BROKEN,
+  batchOf,
+  behaviorOf,
+  FORCED,
+  secondsOf,
+  serviceOf,
+  taskOf,
+} from "./definitions.ts";
 import { hostsOf } from "./hosts.ts";
 import { Moment } from "./moment.ts";
+import { canSubmit, deploy, drainAsPlanned, rolledBackIn, sbatch } from "./operations.ts";
 import {
   type Action,
   ENDLESS,
@@ -16,33 +27,15 @@ import {
   type History,
   isCrashing,
   isService,
-  type Machine,
-  MEM_PER_CPU,
   type Report,
   type Scenario,
-  type Task,
   TIMES,
-  VERSIONS,
   type Work,
 } from "./scenario.ts";
 
-const START_MS = Date.UTC(2026, 0, 1);
-const GPU_SHARE = "nvidia.com/gpu.shared";
 const REPORT_TIMES = [300, TIMES.settled, TIMES.release - 1, TIMES.deletion - 1];
 /** The longest pause after a fleet's failed starts is 30 minutes. */
 const END_MAX = TIMES.deletion + 7_200;
-/** More launches of one instance are a loop, even if the planner has slowed it down. */
-const LAUNCHES_MAX = 16;
-/** This version of a service never becomes healthy, and replaces half of the instances at once. */
-const BROKEN = {
-  version: VERSIONS.broken,
-  behavior: { healthy: false, after: "5s", exits: 1 },
-  fields: {
-    healthChecks: [{ path: "/" }],
-    upgradeStrategy: { minimumHealthCapacity: 0.4, maximumOverCapacity: 0 },
-  },
-} as const;
-const FORCED = { force: true, anyway: true };
 
 /** With `until`, it ends at that time, with a report and the master's queue. */
 export async function play(scenario: Scenario, until = Infinity): Promise<History> {
@@ -66,7 +59,7 @@ class Player {
   readonly #live = new Map<string, { work: Work; id: string; cancel(): Promise<unknown> }>();
 
   constructor(scenario: Scenario) {
-    const { seed, machines, fleets, actions } = scenario;
+    const { seed, machines, fleets } = scenario;
     const options = {
       seed,
       agents: Object.fromEntries(machines.map((it) => [it.name, agentOf(it)])),
@@ -75,24 +68,7 @@ class Player {
     this.#scenario = scenario;
     if (fleets.length > 0) this.#site = openSite(fleets, { ...options, ...this.#provider() });
     this.#cluster = this.#site?.cluster ?? new TestCluster(options);
-    const launches = new Map<string, number>();
-    this.#cluster.tasks(({ command, environment }) => {
-      const work = actions.find((it) => it.type === "submit" && command.startsWith(`${it.name} `));
-      const instance = `instance ${environment.RIMROCK_RUN_INSTANCE} of ${work.name}`;
-      launches.set(instance, (launches.get(instance) ?? 0) + 1);
-      if (environment.RIMROCK_RUN_INSTANCE && launches.get(instance) > LAUNCHES_MAX)
-        throw new Error(`Busy loop: ${instance} was launched over ${LAUNCHES_MAX} times`);
-      if (command === `${work.name} ${BROKEN.version}`)
-        return work.warmUp ? { healthy: false } : BROKEN.behavior;
-      if (command === `${work.name} ${VERSIONS.migration}`) return { after: "10s", exits: 0 };
-      const stops = work.usesNotice ? "never" : "0s";
-      if (work.warmUp) return { stops, healthy: `${work.warmUp}s` };
-      if (work.seconds === undefined) return { stops };
-      // A length does not depend on other work, so that shrinking changes little.
-      const key = work.kind === "gang" ? "" : environment.RIMROCK_RUN_INSTANCE;
-      const ms = work.seconds * (700 + prng(seed).fork(`${command} ${key}`).below(600));
-      return { stops, after: `${ms}ms`, exits: isService(work) ? 1 : 0 };
-    });
+    this.#cluster.tasks(behaviorOf(scenario));
   }
 
   async play(until: number): Promise<string | undefined> {
@@ -185,6 +161,7 @@ class Player {
       this.#agenda.push({ at: this.#now + 10, run: () => this.#act(action) });
       return;
     }
+    if ((action.of || action.slurm) && !canSubmit(this.#moment(), action)) return;
     // Without instances, a broken update would succeed.
     const target = this.#live.get(action.name)?.work;
     if (action.type === "brokenUpdate" && this.#moment().wanted(target) === 0) return;
@@ -200,6 +177,11 @@ class Player {
     if (hitsMachine && !this.#canSuffer(machine, action)) return;
     this.#done.push({ ...action, at: this.#now, machine });
     await this.#perform(action, task);
+  }
+
+  /** Adds what the user was shown to the current action. */
+  #record(shown: Partial<Action>): void {
+    Object.assign(this.#done.at(-1), shown);
   }
 
   /** Only the provider controls the power of a fleet's machine. */
@@ -265,7 +247,7 @@ class Player {
         return this.#submit(action);
       case "scale":
       case "update":
-        return this.#deploy(work);
+        return deploy(cluster, work, this.#moment()).then((plan) => this.#record({ plan }));
       case "brokenUpdate": {
         const service = serviceOf(work, this.#moment());
         afterward(() => cli(`service cancel /${name} --yes`));
@@ -292,6 +274,15 @@ class Player {
       case "agentCrash":
         return agent.crash(lasts);
       case "drain":
+        if (action.deadline)
+          return drainAsPlanned(cluster, this.#moment(), this.#live).then((shown) => {
+            this.#record(shown);
+            // A fault may have interrupted the retirement.
+            if (shown.retires)
+              afterward(
+                async () => shown.plan.outcome === "retired" || cli(`agent gone ${agent.id} --yes`),
+              );
+          });
         return cluster.wait(agent.drain({ deadline: "1min", duration: lasts }));
       case "death":
         afterward(() => cli(`agent gone ${agent.id} --yes`));
@@ -320,8 +311,24 @@ class Player {
     const add = (id: string, cancel: () => Promise<unknown>) =>
       this.#live.set(name, { work, id, cancel });
     if (isService(work)) {
-      await this.#deploy(work);
+      await deploy(cluster, work, this.#moment());
       add(name, () => cluster.cli(`service delete /${name} --volumes --force --yes`));
+    } else if (kind === "canary") {
+      const now = this.#moment();
+      const { rimrock, ...old } = serviceOf(this.#live.get(work.of).work, now);
+      const next = { ...old, command: `${name} 0`, rimrock: { ...rimrock, canaries: 1 } };
+      await cluster.wait(cluster.operator.services.deploy(next, FORCED));
+      add(name, () => cluster.cli(`service cancel /${work.of} --yes`));
+    } else if (kind === "oneOff") {
+      await cluster.wait(cluster.operator.services.run(work.of, { command: [name, "0"] }));
+    } else if (work.slurm) {
+      const { id, ...size } = await sbatch(cluster, work);
+      this.#record(size);
+      this.#live.set(name, {
+        work: { ...work, ...size },
+        id,
+        cancel: () => cluster.wait(cluster.operator.runs.kill(id)),
+      });
     } else if (kind === "job") {
       // A reservation may have left its machine too small.
       const minute = Math.floor(this.#now / 60) + 1;
@@ -348,14 +355,6 @@ class Player {
     }
   }
 
-  async #deploy(work: Work): Promise<void> {
-    const { services } = this.#cluster.operator;
-    const now = this.#moment();
-    await this.#cluster.wait(services.deploy(serviceOf(work, now), FORCED));
-    if (work.kind === "pool")
-      await this.#cluster.wait(services.demand(`/${work.name}`, now.wanted(work)));
-  }
-
   async #report(): Promise<void> {
     const cluster = this.#cluster;
     while (this.#isGlitching()) await cluster.advance("5s");
@@ -363,7 +362,8 @@ class Player {
     const now = this.#moment();
     const whys = {};
     for (const [name, { work, id }] of this.#live) {
-      if (work.kind === "framework" || !(now.lacking(work) > 0 || isCrashing(work))) continue;
+      if (work.kind === "framework" || work.of || !(now.lacking(work) > 0 || isCrashing(work)))
+        continue;
       const noun = isService(work) ? "service" : work.kind === "job" ? "job" : "run";
       whys[name] = await read(`why ${noun} ${id}`);
     }
@@ -389,11 +389,13 @@ class Player {
       if (type === ends) open.delete(key);
       else open.set(key, { type, subject, problem });
     }
-    this.#reports.push({ at: now.at, concerns, whys, openAlerts: [...open.values()] });
+    const rolledBack = await rolledBackIn(cluster, now);
+    this.#reports.push({ at: now.at, concerns, whys, rolledBack, openAlerts: [...open.values()] });
   }
 
   #provider(): Partial<Behavior> {
-    const random = prng(this.#scenario.seed).fork("provider");
+    const { seed, bootSeconds } = this.#scenario;
+    const random = prng(seed).fork("provider");
     const bad = () =>
       this.#faults().find(({ type }) => type === "badProvider") ?? { chance: 0, lag: 0 };
     const failures = [
@@ -403,7 +405,12 @@ class Player {
       { takesMs: 50_000 },
     ];
     return {
-      bootMs: () => (random.next() < bad().chance / 2 ? Infinity : 20_000 + random.below(130_000)),
+      bootMs: () =>
+        bootSeconds
+          ? bootSeconds * 1_000
+          : random.next() < bad().chance / 2
+            ? Infinity
+            : 20_000 + random.below(130_000),
       lagMs: () => bad().lag * 1_000,
       outcome: (verb) => {
         if (this.#faults().some(({ verbs }) => verbs?.includes(verb))) return failures[0];
@@ -418,82 +425,6 @@ function unlessRetryable(error): void {
   if (!error.retryable) throw error;
 }
 
-function endsWithCommand({ type }: Action): boolean {
-  return type.startsWith("refuse") || type === "death" || type === "brokenUpdate";
-}
-
-function secondsOf(ms = Infinity): number {
-  return (ms - START_MS) / 1_000;
-}
-
-function taskOf({
-  command,
-  environment,
-  agent,
-  startedMs,
-  endedMs,
-  state,
-  exitCode,
-}: RanTask): Task {
-  const [name, version] = command.split(" ");
-  return {
-    ...{ name, version: Number(version), instance: environment.RIMROCK_RUN_INSTANCE },
-    ...{ machine: agent, start: secondsOf(startedMs), end: secondsOf(endedMs) },
-    state: state === "exited" ? (exitCode === 0 ? "finished" : "failed") : state,
-  };
-}
-
-function agentOf({ cpus, gpus = 0, shares }: Machine) {
-  const resources = `cpus:${cpus};mem:${cpus * MEM_PER_CPU};gpus:${gpus}`;
-  if (!shares) return { resources };
-  return { resources: `${resources};${GPU_SHARE}:${shares}`, attributes: "gpu.shared:1" };
-}
-
-function commonFields({
-  name,
-  role,
-  user = "staff",
-  cpus,
-  mem = 64,
-  gpus,
-  shares,
-  host,
-  instances,
-  fields,
-}: Work) {
-  const devices = shares && { [GPU_SHARE]: shares };
-  const constraints = host && [["hostname", "IS", host]];
-  return { name, role, user, cpus, mem, gpus, devices, constraints, instances, ...fields };
-}
-
-/** No fault makes it fail for good. */
-function batchOf(work: Work) {
-  const { name, kind, spare, onePerHost } = work;
-  const gang = kind === "gang" ? { perAgent: onePerHost ? 1 : undefined } : undefined;
-  const retrying = { retries: 100, backoff: { seconds: 10, factor: 1 }, unreachableSeconds: 30 };
-  return { ...commonFields(work), ...retrying, command: `${name} 0`, spare, gang };
-}
-
-function serviceOf(work: Work, now: Moment) {
-  const { name, kind, volume, onePerHost } = work;
-  const ofKind = {
-    set: { set: {} },
-    pool: { pool: { max: 4, idleSeconds: 10 } },
-    daemon: { everyAgent: true },
-  };
-  return {
-    ...commonFields(work),
-    ...{ command: `${name} ${now.version(work)}`, user: name, ports: ["http"] },
-    ...(volume && { volumes: [{ name: "data", size: "100M" }] }),
-    ...(onePerHost && { constraints: [["hostname", "UNIQUE"]] }),
-    instances: kind === "pool" ? 1 : now.wanted(work),
-    ...(work.warmUp && { healthChecks: [{ path: "/", intervalSeconds: 10 }] }),
-    // No deadline passes within a scenario.
-    rimrock: {
-      deadlineSeconds: work.makesRoom ? 3_600 : 0,
-      before: work.migrates && now.version(work) > 0 ? `${name} ${VERSIONS.migration}` : undefined,
-      keep: work.keep,
-      ...ofKind[kind],
-    },
-  };
+function endsWithCommand({ type, retires }: Action): boolean {
+  return retires || type.startsWith("refuse") || type === "death" || type === "brokenUpdate";
 }

@@ -64,10 +64,10 @@ function unheldBy(now: Moment, holders: readonly Work[]) {
   );
 }
 
-/** Whether it waits, and neither for a backoff nor for one particular machine. */
+/** Whether it surely waits, and neither for a backoff nor for one particular machine. */
 function seeksRoom(now: Moment, work: Work): boolean {
   const isTied = work.kind === "daemon" || (work.volume && now.started(work).length > 0);
-  return now.waiting.includes(work) && !isTied && !isCrashing(work);
+  return now.waiting.includes(work) && !isTied && !isCrashing(work) && work.kind !== "oneOff";
 }
 
 /** Holds count toward a limit, and a person's later runs wait behind one that is at the limit. */
@@ -131,7 +131,9 @@ const RIGHTS: Record<string, Right> = {
     const isWithin = now.useOf(team) + (earlier + unitOf(work)) * work.cpus <= guarantee;
     return isWithin && now.notice(victim) && teamOf(victim) !== team && !work.gpus && !work.shares;
   },
-  reclaiming: mayReclaim,
+  reclaiming: (now, work, victims) =>
+    (now.setting("policy").reclaimAfter || isReplacement(now, work)) &&
+    mayReclaim(now, work, victims),
 };
 
 /** Whether other work may be collecting the machine's room, and still waits for ordinary tasks. */
@@ -157,7 +159,7 @@ export function* judgeRights(moments: Moments) {
     for (const work of now.waiting.filter(makesClaims))
       for (const [right, allows] of Object.entries(RIGHTS))
         for (const other of now.works.filter(
-          (it) => !isService(it) && (it.spare || now.notice(it)),
+          (it) => !isService(it) && !it.of && (it.spare || now.notice(it)),
         )) {
           const { reclaimAfter = 0, minRun = 0 } =
             right === "reclaiming" ? now.setting("policy") : {};
@@ -179,6 +181,7 @@ export function* judgeRights(moments: Moments) {
             it.lacking(work) > startedSince(it) &&
             it.version(work) === now.version(work) &&
             allows(it, work, victims, startedSince(it)) &&
+            seeksRoom(it, work) &&
             wouldStart(it, work, victims, right);
           if (!victims || !throughout(moments, now, seconds, holds)) continue;
           if (other.spare || !isOvertaken(now, work, seconds))
@@ -193,7 +196,7 @@ function hasNotice(now: Moment, work: Work, task: Placed): boolean {
 }
 
 /** Whether work that moved ahead in the queue during a notice has taken the room of a victim. */
-function isOvertaken(now: Moment, work: Work, seconds: number): boolean {
+export function isOvertaken(now: Moment, work: Work, seconds: number): boolean {
   const priorityOf = ({ fields }: Work) => fields?.priority ?? 0;
   const since = now.at - seconds;
   const hasMovedAhead = (it: Placed) => {
@@ -216,7 +219,11 @@ function isOvertaken(now: Moment, work: Work, seconds: number): boolean {
 }
 
 /** Tasks whose own resources are enough, because free ones may be held for other work. */
-function victimsFor(now: Moment, work: Work, tasks: readonly Placed[]): Placed[] | undefined {
+export function victimsFor(
+  now: Moment,
+  work: Work,
+  tasks: readonly Placed[],
+): Placed[] | undefined {
   const isEnough = (victims: readonly Placed[]) => {
     const freed = now.machines.map(({ name, isTemporary }) => {
       const here = victims.filter((it) => it.machine === name);
@@ -236,7 +243,12 @@ function victimsFor(now: Moment, work: Work, tasks: readonly Placed[]): Placed[]
   }, tasks);
 }
 
-function wouldStart(now: Moment, work: Work, victims: readonly Placed[], right: string): boolean {
+export function wouldStart(
+  now: Moment,
+  work: Work,
+  victims: readonly Placed[],
+  right: string,
+): boolean {
   const rest = [...now.occupying, ...victims.map((it) => ({ ...it, cpus: -it.cpus }))];
   const [team, loser] = [teamOf(work), teamOf(victims[0])];
   // A run at its person's limit makes no claim.
@@ -260,7 +272,7 @@ function wouldStart(now: Moment, work: Work, victims: readonly Placed[], right: 
   const hasSet = now.waiting.some((it) => it.kind === "set" && teamOf(it) === team);
   if (hasSet && (now.allowance(work) < Infinity || right === "guarantee")) return false;
   const equals = now.waiting.filter((it) => now.rank(it, work) >= 0);
-  if (!seeksRoom(now, work) || sharesLimit(now, work, equals)) return false;
+  if (sharesLimit(now, work, equals)) return false;
   return now.keptFrom(work, rest) === 0 && now.allowance(work, rest) >= unitOf(work) * work.cpus;
 }
 
@@ -279,17 +291,11 @@ function isInGpuTier(other: Work, work: Work): boolean {
 }
 
 /** Between teams. It underestimates the claimant's fair share, and overestimates the victim's. */
-function mayReclaim(now: Moment, work: Work, victims: readonly Placed[]): boolean {
-  const { reclaimAfter, halfLife } = now.setting("policy");
+export function mayReclaim(now: Moment, work: Work, victims: readonly Placed[]): boolean {
+  const { halfLife } = now.setting("policy");
   const [victim] = victims;
   const [team, loser] = [teamOf(work), teamOf(victim)];
-  if (
-    !(reclaimAfter || isReplacement(now, work)) ||
-    halfLife ||
-    !now.notice(victim) ||
-    team === loser
-  )
-    return false;
+  if (halfLife || !now.notice(victim) || team === loser) return false;
   const active = [...now.occupying, ...now.waiting];
   if (now.rank(work, victim) !== 0 || now.waiting.some((it) => now.rank(it, work) > 0))
     return false;
@@ -338,7 +344,7 @@ export function* judgeVictims(moments: Moments) {
   for (const victim of tasks.filter(({ state }) => state === "killed")) {
     // The instances of services move so that a fleet can shrink.
     if (isService(victim) && !last.fixed.some(({ name }) => name === victim.machine)) continue;
-    const span = Math.max(0, ...last.all("notice").map((it) => it.value)) + SLACK_SECONDS;
+    const span = last.longestNotice() + SLACK_SECONDS;
     const near = last.actions.filter(
       ({ at, lasts = 0 }) =>
         at - span < victim.end && victim.end < at + lasts + RECOVERY_SECONDS + span,

@@ -12,16 +12,33 @@ export type Machine = Size & { readonly name: string; readonly isTemporary?: boo
 
 export const FLEET_CPUS = 4;
 export const MEM_PER_CPU = 2_048;
+export const SMALL_MEM = 64;
+/** A slow start outlasts the plain deadline of 10 minutes. The extended one outlasts a service. */
+export const SLOW = { takes: 660, declared: 1_320 };
 /** The instances of a queue, which never becomes empty. */
 export const ENDLESS = 500;
 
 /** These stand for a task's version. */
 export const VERSIONS = { broken: -1, migration: -2 };
 
+/** These run beside the instances of a service. A canary is never promoted. */
+type Extra = "canary" | "oneOff";
+
 export interface Work extends Size {
   readonly name: string;
   /** A `framework` uses only offers. A `daemon` runs on every agent. */
-  readonly kind: "run" | "gang" | "job" | "framework" | "service" | "set" | "pool" | "daemon";
+  readonly kind:
+    | "run"
+    | "gang"
+    | "job"
+    | "framework"
+    | "service"
+    | "set"
+    | "pool"
+    | "daemon"
+    | Extra;
+  /** The service of a canary or a one-off task. */
+  readonly of?: string;
   readonly role: string;
   readonly instances: number;
   /** The average length of a task. Absent: endless. A service crashes after this time. */
@@ -41,6 +58,10 @@ export interface Work extends Size {
   readonly warmUp?: number;
   /** Its updates begin with a migration. */
   readonly migrates?: boolean;
+  /** A service with the default deadline, whose update declares this slow start. */
+  readonly waitsFor?: "health" | "boot";
+  /** A run that `sbatch` submits with this option. The player records the size that it gets. */
+  readonly slurm?: "--exclusive" | "--mem=0";
   /** A job that starts on its schedule, and not by a command. */
   readonly isScheduled?: boolean;
   /** More fields of its definition. The judges read only `priority`. */
@@ -60,7 +81,9 @@ type Command =
 
 /** A fault hits the work `name`, or its machine, which the player records as `machine`. */
 type Fault = { lasts: number } & (
-  | { type: "reboot" | "cut" | "drain" | "death" | "agentCrash"; name: string; machine?: string }
+  | { type: "reboot" | "cut" | "death" | "agentCrash"; name: string; machine?: string }
+  // Only a drain with a deadline of its own is planned. A rejected retirement is a plain drain.
+  | { type: "drain"; name: string; machine?: string; deadline?: number; retires?: boolean }
   | { type: "refuseUser" | "refuseRole" | "brokenUpdate"; name: string }
   | { type: "masterRestart" | "runnerRestart" | "takeBack" }
   | { type: "brokenCommands"; verbs: readonly string[] }
@@ -71,13 +94,24 @@ type Fault = { lasts: number } & (
 /** Faults of the control plane's own calls and writes. */
 export const GLITCHES = ["lostCalls", "failedWrites"];
 
-export type Action = Readonly<{ at: number } & (Setting | Command | Fault)>;
+/** What the user was shown for an update or a drain. */
+export interface Plan {
+  /** The text for each service, by name. */
+  readonly services: Readonly<Record<string, string>>;
+  /** The steps of a retirement, with names in place of the IDs of runs. */
+  steps?: string;
+  /** "retired", or the error. */
+  outcome?: string;
+}
+
+export type Action = Readonly<{ at: number; plan?: Plan } & (Setting | Command | Fault)>;
 
 export interface Scenario {
   readonly seed: number;
   readonly machines: readonly Machine[];
   /** As in the runner's file. */
   readonly fleets: readonly { max?: number; machines?: string[]; min?: number; ready?: number }[];
+  readonly bootSeconds?: number;
   /** In the order of their times. Every sublist is valid too. */
   readonly actions: readonly Action[];
 }
@@ -99,6 +133,8 @@ export interface Report {
   readonly concerns: readonly Concern[];
   /** By name, for work that lacks tasks or crashes. */
   readonly whys: Readonly<Record<string, { healthy: boolean; state: string; reason?: string }>>;
+  /** The services with `waitsFor` that lack their latest definition. */
+  readonly rolledBack?: readonly string[];
   readonly openAlerts: readonly { type: string; subject: string; problem?: string }[];
 }
 
