@@ -211,3 +211,12 @@ test("free room stays held while a sibling is preempted for its quota", async ()
   );
   expect(tasks.filter(({ name }) => name === "run2")).toHaveLength(1);
 });
+
+test("a claim holds no more room than its victims' quota will cover", async () => {
+  const tasks = await besideSibling(
+    submit(2, "run3", "b/x", [1, 4], { host: "m1" }),
+    submit(60, "service2", "b/x", [2, 1], { host: "m0" }),
+    submit(75, "run1", "c", [1, 1], { host: "m0" }),
+  );
+  expect(tasks.find(({ name }) => name === "run1").start).toBeLessThan(80);
+});

@@ -2,6 +2,7 @@
 
 import { common, subtract } from "../../resources/algebra.ts";
 import { withoutSpare } from "../../resources/spare.ts";
+import { withEarlyRoom } from "../facts/claim.ts";
 import { holdsResources, isEndless, keptFor } from "../facts/task.ts";
 import type { HoldRow } from "../state/claim-rows.ts";
 import type { ExecutorRow, TaskRow } from "../state/rows.ts";
@@ -69,7 +70,7 @@ function kinOf({ role, frameworkId, name }: TaskRow): string {
 
 /** The tasks that have something that the hold lacks, soonest end first. Not all need to end. */
 export function blockersOf(state: MasterState, hold: HoldRow): readonly TaskRow[] {
-  const lacking = subtract(hold.wanted, hold.resources);
+  const lacking = subtract(hold.wanted, withEarlyRoom(hold).resources);
   const kinds = new Set(lacking.flatMap(({ kind, name }) => (kind === "SCALAR" ? name : [])));
   const latestMs = hold.readyMs ?? UNKNOWN;
   return state.index

@@ -86,7 +86,7 @@ export function reviewCatchUps(state: MasterState): void {
   }
 }
 
-/** The key of its team's last client in the order, if that leads by an instance or a gang. */
+/** The key of the team's last client, if it stays last after the claim's next launch. */
 function leadingClient(state: MasterState, claim: ClaimRow): string | undefined {
   const order = allocationOf(state).useOrder();
   if (!order.wantsOffers(claim)) return undefined;

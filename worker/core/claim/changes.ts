@@ -174,6 +174,8 @@ function taskChanged(turn: Turn, before?: TaskRow, after?: TaskRow): void {
   const [old, now] = [before, after].map((it) =>
     it && holdsResources(it) ? endMsOf(state, it) : 0,
   );
+  // Holds take or release early room, even if the task's time limit ends before its notice.
+  if (Boolean(before?.preemption) !== Boolean(after?.preemption)) state.claims.isQuotaFreed = true;
   if (row === undefined || old === now) return;
   const victim = before?.preemption ? before : row;
   if (victim.preemption) noteVictim(state, victim, { hasEnded: now === 0 });

@@ -9,6 +9,7 @@ import { isEmptyQuantities, isMetered, quantityOf } from "../../resources/quanti
 import type { Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { allocationOf } from "../allocator/allocation.ts";
+import { withEarlyRoom } from "../facts/claim.ts";
 import { holdsResources } from "../facts/task.ts";
 import { isOrdinary, rescindOffer } from "../offer/offer.ts";
 import type { HoldRow } from "../state/claim-rows.ts";
@@ -16,12 +17,16 @@ import type { AgentRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";
 import { claimKeyOf, without } from "./openings.ts";
-import { countedIn } from "./quota-victims.ts";
+import { countedIn, countWithinQuota } from "./quota-victims.ts";
+
+/** Each hold's early room costs a look at all holds, so a larger plan takes none. */
+const HOLDS_MAX = 100;
 
 /** The victims of the hold's claim that free its team's limit, but no room on the hold's agent. */
 export function quotaVictimsOf(state: MasterState, hold: HoldRow): readonly TaskRow[] {
   const team = topRole(hold.role);
   if (isEmptyQuantities(state.tables.role.get(team)?.quota?.limits ?? {})) return [];
+  if (state.index.holdsOfClaim(claimKeyOf(hold)).length > HOLDS_MAX) return [];
   const victims = state.index.victims(claimKeyOf(hold));
   state.claims.work -= victims.length >> 2;
   return victims.filter(
@@ -37,26 +42,24 @@ export function takeEarlyRoom(turn: Turn, agent: AgentRow, hold: HoldRow, target
   const free = (): Resources => state.allocation.free(agent) ?? [];
   for (const offer of state.index.offersOfAgent(agent.id).filter(isOrdinary))
     if (!isEmpty(common(offer.resources, without(wanted, free())))) rescindOffer(turn, offer);
-  state.tables.hold.put({ ...hold, earlyRoom: common(wanted, free()) });
+  const earlyRoom = common(wanted, free());
+  if (!isEmpty(earlyRoom)) state.tables.hold.put({ ...hold, earlyRoom });
 }
 
-/** The part of `lacking` that the victims' quota will cover, and that no guarantee needs. */
+/** The part of `lacking` that quota will cover once the victims have ended. */
 function coveredLater(state: MasterState, hold: HoldRow, lacking: Resources): Resources {
-  const victims = isEmpty(lacking) ? [] : quotaVictimsOf(state, hold);
-  const quota = allocationOf(state).quota();
-  if (victims.length === 0 || quota === undefined) return [];
-  const holds = state.index.holdsOfClaim(claimKeyOf(hold));
-  const early = holds.map((it) => ({ ...it, resources: it.earlyRoom ?? [] }));
-  const [freed, taken] = [countedIn(state, victims), countedIn(state, early)];
-  const limits = state.tables.role.get(topRole(hold.role))?.quota?.limits ?? {};
+  const { claims, index, tables } = state;
+  const [claim, quota] = [tables.claim.get(claimKeyOf(hold)), allocationOf(state).quota()];
+  if (!claim || !quota || isEmpty(lacking) || quotaVictimsOf(state, hold).length === 0) return [];
+  claims.work -= tables.hold.size + tables.offer.size;
+  const count = countWithinQuota(state, claim, []);
+  const taken = countedIn(state, index.holdsOfClaim(claimKeyOf(hold)).map(withEarlyRoom));
   return lacking.flatMap((it): Resources => {
     if (it.kind !== "SCALAR" || !isMetered(it)) return [];
-    const left = quantityOf(freed, it.name) - quantityOf(taken, it.name);
-    const thousandths = Math.min(
-      it.thousandths,
-      Object.hasOwn(limits, it.name) ? left : Infinity,
-      quota.surplusOf(quota.kinds.numberOf(it.name), hold.role),
-    );
+    const left = count * quantityOf(claim.resources, it.name) - quantityOf(taken, it.name);
+    // Another team's guarantee may need the room before the victims have ended.
+    const surplus = quota.surplusOf(quota.kinds.numberOf(it.name), hold.role);
+    const thousandths = Math.min(it.thousandths, left, surplus);
     return thousandths > 0 ? [{ ...it, thousandths }] : [];
   });
 }

@@ -11,6 +11,7 @@ import {
 import type { Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { isOwed, unitOf } from "../facts/claim.ts";
+import { countedSizeOf } from "../facts/gpus.ts";
 import { noticeOf, outranks } from "../facts/role.ts";
 import { holdsResources } from "../facts/task.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
@@ -143,7 +144,7 @@ export function displacesInVain(
   if (isCovered(claim, "NOW")) return false;
   const isWithinLimit = (): boolean =>
     Object.entries(leftByLimit(state, claim, [], "NOW")).every(
-      ([kind, left]) => left >= quantityOf(claim.resources, kind),
+      ([kind, left]) => left >= quantityOf(countedSizeOf(state, claim), kind),
     );
   const yields = (it: ClaimRow): boolean =>
     wouldBePreempted(state, it, claim) &&

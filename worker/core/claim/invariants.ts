@@ -5,7 +5,7 @@ import { add, common, contains, isEmpty, resourcesFor, subtract } from "../../re
 import { quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { isInService } from "../facts/agent.ts";
-import { perAgentOf } from "../facts/claim.ts";
+import { perAgentOf, withEarlyRoom } from "../facts/claim.ts";
 import { isGpu } from "../facts/gpus.ts";
 import { noticeOf } from "../facts/role.ts";
 import { holdsResources, isEndless } from "../facts/task.ts";
@@ -88,7 +88,7 @@ function* checkPlan(state: MasterState, claim: ClaimRow, holds: readonly HoldRow
     yield { invariant: 8, fact: `${key} holds for ${held} of ${waiting} instances` };
   if (!state.claims.ranks.has(key)) yield { invariant: 8, fact: `${key} holds outside the queue` };
   const startMs = readyMsOf(holds) ?? 0;
-  for (const { agentId, instances, wanted, resources } of holds) {
+  for (const { agentId, instances, wanted, resources } of holds.map(withEarlyRoom)) {
     const sums = quantitiesOf(wanted);
     const isExact = Object.entries(claim.resources).every(
       ([kind, each]) => quantityOf(sums, kind) === each * instances,

@@ -209,7 +209,7 @@ function setAside(turn: Turn, row: KeptRow): void {
       rescindOffer(turn, offer);
   // The planner fills the holds again with what is left.
   for (const hold of index.holdsOfAgent(agent.id))
-    if (isShort()) tables.hold.put({ ...hold, resources: NO_RESOURCES });
+    if (isShort()) tables.hold.put({ ...hold, resources: NO_RESOURCES, earlyRoom: undefined });
   const resources = common(wanted, roomOf() ?? NO_RESOURCES);
   if (equals(resources, row.resources) && equals(resources, row.wanted)) return;
   shrink(state, tables.kept.put({ ...row, resources, quota: undefined }), resources);

@@ -4,7 +4,7 @@ import type { AgentId } from "../../protocol/ids.ts";
 import { common, equals, NO_RESOURCES } from "../../resources/algebra.ts";
 import { defined } from "../../std/assert.ts";
 import { allocationOf } from "../allocator/allocation.ts";
-import { mostOf, personOf } from "../facts/claim.ts";
+import { mostOf, personOf, withEarlyRoom } from "../facts/claim.ts";
 import { isGpu, wantsGpus } from "../facts/gpus.ts";
 import { holdsResources } from "../facts/task.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
@@ -335,7 +335,7 @@ export function capsBesideReclaimers(
   const unwanted = index
     .holdsOfAgent(agent.id)
     .reduce(
-      (rest, it) => without(rest, without(it.wanted, it.resources)),
+      (rest, it) => without(rest, without(it.wanted, withEarlyRoom(it).resources)),
       allocation.free(agent) ?? [],
     );
   const more = fitter.instancesIn(common(unwanted, fitter.usableOf(agent)));

@@ -17,7 +17,7 @@ import { stuckBefore } from "./entitled.ts";
 import { bestOf, countOf, Fitter } from "./openings.ts";
 import { reclaimingOf } from "./queue.ts";
 import { admitsCount } from "./quota.ts";
-import { freesOnlyQuota, isChoiceCovered, isCoveredByQuota } from "./quota-victims.ts";
+import { awaitsLimit, freesOnlyQuota, isChoiceCovered, isCoveredByQuota } from "./quota-victims.ts";
 import { type Proposal, resize } from "./resize.ts";
 import { passedBySwap } from "./swap.ts";
 import { countIn } from "./team-choice.ts";
@@ -146,6 +146,7 @@ function proposalFor(turn: Turn, claim: ClaimRow, entitlement: Entitlement): Pro
   if (choice === undefined) return resize(turn, claim, { freeable: 0, victims: [] });
   // Only a hold with room keeps quota. Until then, each victim's successor would take it back.
   if (freesOnlyQuota(choice) && awaitsRoom(turn, claim)) return undefined;
+  if (awaitsLimit(state, claim, choice)) return undefined;
   const [count, { victims }] = [countIn(choice), choice];
   const mayNarrow = !state.claims.starts.has(key) && state.claims.reclaimTrial === undefined;
   if (count < wish.count && mayNarrow && narrow(state, claim, count)) return undefined;

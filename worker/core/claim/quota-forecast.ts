@@ -35,6 +35,7 @@ export class QuotaForecast {
   #plans: readonly Due[] | undefined;
   readonly #readyMs = new Map<string, number>();
   readonly #staying = new Map<number, Promised>();
+  readonly #isShort = new Map<string, boolean>();
   /** By team with a guarantee: when its next task must end. */
   #firstEnds: ReadonlyMap<string, number> | undefined;
 
@@ -74,16 +75,15 @@ export class QuotaForecast {
     return staying;
   }
 
-  /** Whether a teammate that passes may leave the claim too little of their limit or guarantee. */
+  /** Whether a teammate that passes may leave the claim too little of the team's quota. */
   mayRunShort(key: string, passer: ClaimRow): boolean {
-    const state = this.#state;
-    const [claim, team] = [state.tables.claim.get(key), topRole(passer.role)];
-    if (claim === undefined || topRole(claim.role) !== team) return false;
-    const passing = scaleQuantities(countedSizeOf(state, passer), unitOf(passer));
-    if (isWithinGuarantee(state, claim) && !isWithinGuarantee(state, claim, passing)) return true;
-    const both = addQuantities(passing, meteredOf(state, state.index.holdsOfClaim(key)));
-    const left = leftByLimit(state, claim, [], "NOW");
-    return Object.entries(left).some(([kind, amount]) => amount < quantityOf(both, kind));
+    const { tables } = this.#state;
+    const [claim, team] = [tables.claim.get(key), topRole(passer.role)];
+    if (!claim || topRole(claim.role) !== team || !tables.role.get(team)?.quota) return false;
+    const pair = `${key} ${keyOf.claim(passer)}`;
+    const isShort = this.#isShort.get(pair) ?? isShortBeside(this.#state, claim, passer);
+    this.#isShort.set(pair, isShort);
+    return isShort;
   }
 
   /** Whether another team's guarantee may keep room that its tasks free by then from this team. */
@@ -147,4 +147,16 @@ function quotaReadyMs(state: MasterState, claim: ClaimRow): number {
     return UNKNOWN;
   });
   return Math.max(...times);
+}
+
+function isShortBeside(state: MasterState, claim: ClaimRow, passer: ClaimRow): boolean {
+  state.claims.work -= state.tables.hold.size + state.tables.offer.size;
+  const passing = scaleQuantities(countedSizeOf(state, passer), unitOf(passer));
+  if (isWithinGuarantee(state, claim) && !isWithinGuarantee(state, claim, passing)) return true;
+  const both = addQuantities(
+    passing,
+    meteredOf(state, state.index.holdsOfClaim(keyOf.claim(claim))),
+  );
+  const left = leftByLimit(state, claim, [], "NOW");
+  return Object.entries(left).some(([kind, amount]) => amount < quantityOf(both, kind));
 }

@@ -14,7 +14,7 @@ import { isInService } from "../facts/agent.ts";
 import { awaitedBeside, isOwed, unitOf, withEarlyRoom } from "../facts/claim.ts";
 import { countedSizeOf, isGpu, wantsGpus } from "../facts/gpus.ts";
 import { outranks } from "../facts/role.ts";
-import type { Holder } from "../facts/task.ts";
+import { type Holder, holdsResources } from "../facts/task.ts";
 import { leavingIn, unitsIn } from "../preemption/units.ts";
 import type { Choice, Shortage } from "../preemption/victims.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
@@ -335,6 +335,25 @@ function changed({ left, isFreedBy }: Allowance, by: Quantities, times: number):
     it + times * quantityOf(by, kind),
   ]);
   return { left: Object.fromEntries(amounts), isFreedBy };
+}
+
+/**
+ * Whether the claim must first get the quota of its earlier victims. Where it cannot take early
+ * room, it would preempt the successors of other teams' tasks that exit early, in a loop.
+ */
+export function awaitsLimit(
+  state: MasterState,
+  claim: ClaimRow,
+  { victims }: Choice<Candidate>,
+): boolean {
+  const isOwn = ({ role }: { readonly role: string }): boolean =>
+    topRole(role) === topRole(claim.role);
+  const earlier = state.index.victims(keyOf.claim(claim)).filter(holdsResources);
+  if (victims.length === 0 || victims.some(isOwn) || !earlier.some(isOwn)) return false;
+  const size = countedSizeOf(state, claim);
+  return Object.entries(leftByLimit(state, claim, [], "NOW")).some(
+    ([kind, left]) => left < unitOf(claim) * quantityOf(size, kind),
+  );
 }
 
 export function freesOnlyQuota({ victims }: Choice<Candidate>): boolean {

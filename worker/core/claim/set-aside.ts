@@ -71,8 +71,6 @@ export function noteVictim(
 ): void {
   const claim = state.tables.claim.get(preemptorOf(victim));
   if (claim === undefined || isEmptyQuantities(limitsOf(state, claim))) return;
-  // Its holds take early room, or give it up if the notice was withdrawn.
-  state.claims.isQuotaFreed = true;
   // In a large cluster, the other victims' ends wait for the next regular ordering.
   if (!hasEnded || !state.index.hasVictims(keyOf.claim(claim))) state.claims.queueChanged();
 }

@@ -137,7 +137,7 @@ export function isReclaimOnFor({ tables }: MasterState, { reclaims }: ClaimRow):
   return reclaims ?? tables.cluster.get("cluster")?.sharing?.reclaimAfterMs !== undefined;
 }
 
-/** The hold with all the room that it keeps from other work, also what counts toward no quota. */
+/** The hold with `earlyRoom` added to its `resources`. Do not store the result. */
 export function withEarlyRoom(hold: HoldRow): HoldRow {
   return hold.earlyRoom ? { ...hold, resources: add(hold.resources, hold.earlyRoom) } : hold;
 }

@@ -233,7 +233,7 @@ export interface HoldRow extends Row {
   readonly wanted: Resources;
   /** The part of `wanted` that is free and set aside. It counts toward the role's quota. */
   readonly resources: Resources;
-  /** A further part, whose quota victims have yet to free (`claim/early-room.ts`). */
+  /** More of `wanted`, held until victims free its quota. It counts toward no quota. */
   readonly earlyRoom?: Resources | undefined;
   /** When time limits will have freed all of `wanted`: 0 if nothing blocks, absent if unknown. */
   readonly readyMs?: number | undefined;
