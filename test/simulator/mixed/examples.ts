@@ -30,6 +30,17 @@ function besideGpuTeam(...work) {
 }
 
 export const EXAMPLES = {
+  "a run spares a GPU task whose CPUs would go to an earlier claim for GPUs": example(
+    [8, { cpus: 4, gpus: 2 }],
+    240,
+    [
+      ...[priority("a/urgent"), notice("a")],
+      submit(5, "run0", "a/x", [8, 1], { host: "m0" }),
+      submit(10, "run1", "a/x", [2, 2], { gpus: 1 }),
+      submit(20, "run2", "c", [1, 1], { gpus: 2 }),
+      submit(30, "run3", "a/urgent", [1, 2]),
+    ],
+  ),
   "a subrole that could replace a sibling stays behind the gang that preempts both": example(
     [4, 4],
     150,

@@ -12,7 +12,7 @@ import { isEndless } from "../facts/task.ts";
 import { spareOf } from "../preemption/budgets.ts";
 import type { Choice, Shortage } from "../preemption/victims.ts";
 import type { Bounds } from "../share/reclaim.ts";
-import type { ClaimRow } from "../state/claim-rows.ts";
+import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
@@ -30,7 +30,7 @@ import {
   unitsByAgent,
 } from "./candidates.ts";
 import { byDomain, domainOf, fitsOneRegion, isLocal } from "./locality.ts";
-import type { Fitter } from "./openings.ts";
+import { type Fitter, rankOf, without } from "./openings.ts";
 import { neededBy } from "./place.ts";
 import { chooseWithinQuota, quotaShort, retakenKinds } from "./quota-victims.ts";
 import { waitingOf } from "./standing.ts";
@@ -100,8 +100,8 @@ export function choose(
   const shortage = { shape: fitter.shape, count, perAgent, room, units: candidates, spare, excess };
   const stricter = bounds.preferred.size > 0 && new Map([...excess, ...bounds.preferred]);
   const close = (it: Shortage<Candidate>) =>
-    (stricter && chooseClose(turn, fitter, { ...it, excess: stricter })) ||
-    chooseClose(turn, fitter, it);
+    (stricter && chooseBesideGpuHolds(turn, fitter, { ...it, excess: stricter })) ||
+    chooseBesideGpuHolds(turn, fitter, it);
   const size = countedSizeOf(state, claim);
   const whole = chooseCovered(state, claim, shortage, (it) =>
     chooseWithinQuota(state, it, { short, size, choose: close }),
@@ -230,6 +230,29 @@ function withinFairShare(
     consumes: new Map([...candidate.consumes, ...consumes]),
     disrupts: new Map([...candidate.disrupts, ...disrupts]),
   };
+}
+
+/**
+ * An earlier hold takes CPUs and memory with each GPU that it gets (`inProportion`). A victim with
+ * such a GPU may therefore leave too little for a claim without GPUs, so others are preferred.
+ */
+function chooseBesideGpuHolds(
+  turn: Turn,
+  fitter: Fitter,
+  shortage: Shortage<Candidate>,
+): Choice<Candidate> | undefined {
+  const { state } = turn;
+  const isAwaiting = (hold: HoldRow): boolean =>
+    rankOf(state, hold) < (state.claims.ranks.get(fitter.key) ?? Infinity) &&
+    without(hold.wanted, hold.resources).some(isGpu);
+  const freesAwaited = ({ members }: Candidate): boolean =>
+    members.some(
+      (it) => it.resources.some(isGpu) && state.index.holdsOfAgent(it.agentId).some(isAwaiting),
+    );
+  const first = chooseClose(turn, fitter, shortage);
+  if (wantsGpus(fitter.claim) || !first?.victims.some(freesAwaited)) return first;
+  const units = shortage.units.filter((it) => !freesAwaited(it));
+  return chooseClose(turn, fitter, { ...shortage, units }) ?? first;
 }
 
 /** For a gang, the region with the cheapest victims. One zone wins only if it costs no more. */
