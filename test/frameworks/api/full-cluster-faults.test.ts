@@ -33,7 +33,7 @@ test.each([
   ["mem", 3, {}],
   ["cpus", 3, {}],
   ["mem", 1, { mem: 512 }],
-  ["mem", 1, { cpus: 4 }],
+  ["mem", 1, { cpus: 5 }],
   ["cpus", 1, { instances: 4 }],
 ])(
   "without free %s, %i old instances outlive a machine in a broken update %j",
@@ -67,7 +67,7 @@ test("an update borrows while a dead machine's instance waits for room", async (
   const it = await crowded({ machines: 3, web: { instances: 3 } });
   agentOf(it).kill();
   await it.cluster.advance("3min");
-  await it.deploy(2);
+  await it.deploy(2, { rimrock: { whenFull: "borrow" } });
   await it.cluster.advance("90s");
   expect(it.versions()).toBe("2 2");
 });
@@ -84,3 +84,25 @@ test.each([
   await it.cluster.advance("4min");
   expect(it.ran("./serve 1")).toHaveLength(2);
 });
+
+test.each([
+  ["dies", 4],
+  ["is marked gone", 1],
+])(
+  "an old instance whose machine %s returns beside a broken one, of %i",
+  async (fate, instances) => {
+    const it = await crowded({ full: "mem", machines: 4 });
+    const [old] = it.running("./serve");
+    await it.deploy("bad", { instances });
+    await it.cluster.advance("2s");
+    it.cluster.task(it.running("./train").find(({ agent }) => agent !== old.agent).id).exit(0);
+    await it.cluster.advance("20s");
+    expect(it.versions()).toBe("1 bad");
+    const agent = it.cluster.agent(old.agent);
+    agent.kill();
+    if (fate !== "dies") await it.cluster.cli(`agent gone ${agent.id} --yes`);
+    await it.cluster.cli(PREEMPTIBLE[0]);
+    await it.cluster.advance("5min");
+    expect(it.versions()).toBe("1 bad");
+  },
+);

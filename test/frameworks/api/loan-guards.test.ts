@@ -1,6 +1,6 @@
 /** What forbids a CPU loan, and what ends one. */
 import { expect, test } from "vitest";
-import { crowded } from "./crowded.ts";
+import { appOf, crowded } from "./crowded.ts";
 
 test.each([
   ["cpus=1", "1"],
@@ -42,4 +42,39 @@ test("a failure without a rollback ends the loan of an instance that serves", as
   await it.deploy(2, { instances: 2, rimrock });
   expect([(await it.watch(90)).most, it.versions()]).toEqual([2, "1"]);
   it.expectSettled();
+});
+
+test.each(["YOUNGEST_FIRST", "OLDEST_FIRST"])(
+  "the lender stops first, despite %s",
+  async (killSelection) => {
+    const it = await crowded({ machines: 3, web: { instances: 3, killSelection } });
+    await it.deploy(2);
+    await it.cluster.until(() => it.running("./serve 1").length < 3);
+    const stopped = it.ran("./serve 1").find(({ state }) => state !== "running");
+    expect(stopped.agent).toBe(it.ran("./serve 2")[0].agent);
+  },
+);
+
+test.each(["cpus=3", "mem=3072"])(
+  "two services share the limit %s for their loans",
+  async (limit) => {
+    const fileOf = (version) => ["api", "web"].map((name) => appOf(version, { name }));
+    const it = await crowded({ fileOf, lines: [`quota set shop --limit ${limit}`] });
+    await it.deploy(2);
+    expect([(await it.watch(80)).most, it.versions()]).toEqual([3, "2 2"]);
+  },
+);
+
+test.each(["cpus=9", "mem=9216"])("two loans at once stay within the limit %s", async (limit) => {
+  const lines = [`quota set shop --limit ${limit}`];
+  const it = await crowded({ machines: 4, web: { instances: 8 }, lines });
+  await it.deploy(2);
+  expect((await it.watch(20)).most).toBe(9);
+});
+
+test("a loan takes no memory that another team is guaranteed", async () => {
+  const it = await crowded({ lines: ["quota set lab --guarantee mem=24576"] });
+  await it.deploy(2);
+  await it.watch(40);
+  expect([it.versions(), it.running("./train").length]).toEqual(["1", 7]);
 });

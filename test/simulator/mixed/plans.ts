@@ -59,7 +59,7 @@ function* surprisesOf(history: History, action: Action, work: Work) {
   if (!end || before.lacking(work) !== 0 || before.tasksOf(work).length !== before.wanted(work))
     return;
   const says = (pattern: RegExp) => pattern.exec(action.plan.services[work.name]);
-  if (says(/after its current update|waits until its deadline/)) return;
+  if (says(/after its current update|waits until its deadline|may not/)) return;
   const count = before.wanted(work);
   const old = before.tasksOf(work).filter((it) => !action.machine || it.machine === action.machine);
   const stops = old.filter((it) => it.end < end.at);
@@ -75,7 +75,10 @@ function* surprisesOf(history: History, action: Action, work: Work) {
   const kept = says(/Replacements start/) ? count : Number(says(/keeping at least (\d+)/)?.[1]);
   const when = `before ${end.at.toFixed()} s`;
   if (fewest < kept) yield `had ${fewest} instances ${when}`;
-  if (waits && isDone) yield `finished ${when}`;
+  // The services of a drain compete, so its warning is true if any of them stays.
+  const stays = (it: Placed) =>
+    it.machine === action.machine && it.kind !== "daemon" && isService(it);
+  if (waits && isDone && !end.running.some(stays)) yield `finished ${when}`;
   if (waits) return;
   if (isDue && !isDone) yield `did not finish, with ${started.length} new tasks ${when}`;
   if (isDone && says(/before (its|their) successor/) && fewest === count)

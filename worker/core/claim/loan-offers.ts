@@ -41,6 +41,8 @@ interface Fit {
   readonly room: Resources;
   readonly kept: readonly KeptRow[];
   readonly holds: readonly HoldRow[];
+  /** The claim's holds on other agents, without what passes its quota on to `room`. */
+  readonly reduced: readonly HoldRow[];
   /** The part of `room` that its team's quota does not count yet. */
   readonly growth: Resources;
 }
@@ -127,8 +129,26 @@ function fitBeside(state: MasterState, fitter: Fitter, taskId: string): Fit | un
     cpus,
     ...(lendersClaim === claim.id && { sharedClaimId: claim.id }),
   };
-  const growth = without(room, resourcesOf([...kept, ...own]));
-  return { agent, loan, room, kept, holds: [...own, ...idle], growth };
+  const quota = quotaFromHolds(state, key, agent, without(room, resourcesOf([...kept, ...own])));
+  return { agent, loan, room, kept, holds: [...own, ...idle], ...quota };
+}
+
+/** Memory that the claim holds elsewhere, while it waits for CPUs, may be the last of its quota. */
+function quotaFromHolds(
+  state: MasterState,
+  key: string,
+  agent: AgentRow,
+  needed: Resources,
+): Pick<Fit, "growth" | "reduced"> {
+  const reduced: HoldRow[] = [];
+  let growth = needed;
+  for (const hold of isOwed(state, key) ? [] : state.index.holdsOfClaim(key)) {
+    const taken = common(hold.resources, growth);
+    if (hold.agentId === agent.id || hold.readyMs === 0 || isEmpty(taken)) continue;
+    reduced.push({ ...hold, resources: without(hold.resources, taken) });
+    growth = without(growth, taken);
+  }
+  return { growth, reduced };
 }
 
 /**
@@ -161,6 +181,10 @@ function offerFit(turn: Turn, claim: ClaimRow, fit: Fit, outbox: Outbox): void {
     const isOwn = claimKeyOf(hold) === keyOf.claim(claim);
     const taken = isOwn ? add(room, hold.resources.filter(isPorts)) : lacking();
     tables.hold.put({ ...hold, resources: without(hold.resources, taken) });
+  }
+  for (const hold of fit.reduced) {
+    tables.hold.put(hold);
+    state.claims.roomChanged(hold.agentId);
   }
   const withPorts = add(room, resourcesOf(kept).filter(isPorts));
   const extras = extrasOf(turn, claim, { agent, withPorts: true });

@@ -223,7 +223,8 @@ function claimantAmong(
     return waiting.find((it) => isForOld || it.revision === revision) ?? waiting[0];
   }
   const hasLostRoom = (it: InstanceRow): boolean =>
-    replicas.nowMs >= (it.keepsRoomMs ?? Infinity) && makesRoom(state, replicas);
+    (it.incarnation === 0 || replicas.nowMs >= (it.keepsRoomMs ?? Infinity)) &&
+    makesRoom(state, replicas);
   // Nor must a larger one keep an old instance that has crashed from what is kept for it.
   const old =
     isKept &&
