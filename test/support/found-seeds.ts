@@ -63,6 +63,10 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 1708, bug: "after an import, a service started on an incomplete copy" },
   ],
   "test/simulator/mixed/mixed.slow.test.ts": [
+    { seed: 180051, bug: "a drain's plan gave free room to a service that had no quota for it" },
+    { seed: 180143, bug: "a swap counted on room that a contest had lent out" },
+    { seed: 180330, bug: "a swap freed room for a claim that the passed hold had displaced" },
+    { seed: 180358, bug: "a set evicted spare work in a loop for room that it could not reserve" },
     { seed: 150992, bug: "a waiting update gave away the quota of an instance that crashed" },
     { seed: 151259, bug: "a waiting update gave away kept quota after a reboot" },
     { seed: 153356, bug: "a claim preempted for room that an earlier hold had no quota for" },

@@ -44,6 +44,7 @@ test.each([
   [22970, "a gang that follows its team does not take the next room of the client that it passes"],
   [31986, "a subrole waits for its leading sibling's room, and not for another team's"],
   [32195, "a team may be exactly one task below its share"],
+  [34212, "a subrole whose room a sibling has won does not take another team's instead"],
   [32669, "the last gang of a client that lags within its team does not count against the team"],
 ])("seed %i: %s", (seed) => expectFair(generate(seed)));
 

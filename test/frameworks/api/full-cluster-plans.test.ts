@@ -63,7 +63,12 @@ async function crowded({
     expect(commands).not.toEqual([]);
     for (const [, line] of commands) await cluster.cli(line.replace("TEAM", "ml"));
   }
-  return { cluster, services, deploy, tasks, watch, follow };
+  /** It holds all free room, and waits for tasks that never end. */
+  async function queueGang(instances, role = "lab") {
+    await cluster.wait(runs.create({ role, command: "./gang", ...SLOT, instances, gang: {} }));
+    await watch(20);
+  }
+  return { cluster, services, deploy, tasks, watch, follow, queueGang };
 }
 
 /** What `depends_on` with `service_completed_successfully` becomes. */
@@ -200,12 +205,28 @@ describe("the plan of an update", () => {
 
   test("passes another team's waiting gang", async () => {
     const it = await crowded({ lines: SHARE });
-    const gang = { role: "lab", command: "./gang", ...SLOT, instances: 11, gang: {} };
-    await it.cluster.wait(it.cluster.operator.runs.create(gang));
-    await it.watch(20);
+    await it.queueGang(11);
     const [{ misfit }] = (await it.deploy({})).plan.services;
     await it.watch(120);
     expect([misfit.preempts, it.tasks("./serve 2").length]).toEqual([true, 1]);
+  });
+
+  test("counts the room that a gang holds for a canary", async () => {
+    const it = await crowded({ queue: 8 });
+    await it.queueGang(11);
+    expect(textOf((await it.deploy(CANARIES)).plan)).not.toMatch(/room|stall|free/);
+    await it.watch(30);
+    expect(it.tasks("./serve 2")).toHaveLength(1);
+  });
+
+  test.each([
+    [true, PRIORITY],
+    [false, SHARE],
+  ])("says that a further instance may preempt: %s, for %j", async (preempts, lines) => {
+    const it = await crowded({ instances: 3, queue: 8, lines });
+    expect(/may preempt/.test(textOf((await it.deploy({})).plan))).toBe(preempts);
+    await it.watch(120);
+    expect(it.tasks("./train", "killed").length > 0).toBe(preempts);
   });
 
   test("counts only the agent that has the service's shared volume", async () => {
@@ -274,6 +295,16 @@ describe("the plan of a drain", () => {
     }).toEqual({ planned: moves, happened: moves });
     if (moves) expect(services[0].message).toMatch(/preempts/);
     expect(JSON.stringify(services)).not.toMatch(/\bml\b|train/);
+  });
+
+  test.each(["lab", "shop"])("moves to the room that a gang of %s holds", async (role) => {
+    const it = await crowded({ queue: 7 });
+    await it.queueGang(8, role);
+    const agent = it.cluster.agent(it.tasks("./serve")[0].agent);
+    const { services } = await it.cluster.wait(it.services.drainPlan([agent.id]));
+    expect(services[0]).toMatchObject({ disrupted: false, message: /^Replacements/ });
+    await it.cluster.wait(agent.drain({ deadline: "10min" }));
+    expect([await it.watch(60), it.tasks("./serve", "killed").length]).toEqual([1, 1]);
   });
 
   test("keeps the constraints that count instances", async () => {

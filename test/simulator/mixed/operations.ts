@@ -51,7 +51,9 @@ export async function drainAsPlanned(
 /** A canary or one-off task needs a running service. `sbatch` rejects what could never start. */
 export function canSubmit(now: Moment, work: Work): boolean {
   const isAway = now.actions.some((it) => it.machine && now.at < it.at + it.lasts + 30);
-  if (work.slurm) return !isAway && now.fixed.length > 0 && now.allowance(work) === Infinity;
+  // A reservation may leave no machine whole.
+  const isWhole = now.fixed.length > 0 && !now.all("submit").some(({ volume }) => volume);
+  if (work.slurm) return !isAway && isWhole && now.allowance(work) === Infinity;
   const service = now.works.find(({ name }) => name === work.of);
   const ready = now.running.filter((it) => it.name === work.of && it.start < now.at - 30);
   return !isAway && ready.length === service?.instances;

@@ -30,6 +30,7 @@ import { keepPrecedence } from "./precedence.ts";
 import { isKeptOffered, keepsDeclining } from "./preempt.ts";
 import { ranksAsGuaranteed, reclaimingOf } from "./queue.ts";
 import { countWithinQuota, isCoveredByQuota } from "./quota-victims.ts";
+import { canReserve } from "./reserving.ts";
 import { openingsBy } from "./resize.ts";
 import { waitingOf } from "./standing.ts";
 
@@ -113,6 +114,7 @@ function mayEvict(turn: Turn, claim: ClaimRow): boolean {
   return (
     tables.plan.get(keyOf.claim(claim))?.nextEvictionMs === undefined &&
     !keepsDeclining(turn, claim) &&
+    canReserve(turn.state, claim) &&
     !isKeptOffered(turn.state, keyOf.claim(claim)) &&
     tables.framework.get(claim.frameworkId)?.connection.state === "CONNECTED"
   );

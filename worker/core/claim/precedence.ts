@@ -344,15 +344,18 @@ export function restoreAhead({ claims, index }: MasterState, task: TaskRow): voi
 }
 
 /**
- * The task has won the hold's room. If it is of the same team and as large as the hold's claim,
- * that claim loses its precedence, with which it would take as much from the other teams again.
+ * The task has won the hold's room. If it is of the same team, the hold's claim loses its
+ * precedence, with which it would take as much from the other teams again. A claim that is the
+ * first of its size loses it only to a task that is as large.
  */
 export function spendPrecedence(state: MasterState, task: TaskRow, lost: HoldRow): void {
   const key = claimKey(lost.frameworkId, lost.claimId);
   const claim = state.tables.claim.get(key);
   if (claim === undefined || !areRelated(claim, task)) return;
   const shareOf = (use: Quantities): number => dominantShare(use, state.allocation.total).share;
-  if (shareOf(quantitiesOf(task.resources)) >= shareOf(timesOf(claim, unitOf(claim))))
+  const precedence = state.claims.precedences.get(key);
+  const isRepeat = precedence?.isFirstOfSize === false && precedence.ahead.has(clientKey(task));
+  if (isRepeat || shareOf(quantitiesOf(task.resources)) >= shareOf(timesOf(claim, unitOf(claim))))
     state.claims.precedences.delete(key);
 }
 

@@ -55,6 +55,7 @@ import { keepPrecedence } from "./precedence.ts";
 import { bestProposal } from "./proposal.ts";
 import { isFinal, reclaimingOf } from "./queue.ts";
 import { beyondQuota, isCoveredByQuota, quotaShort } from "./quota-victims.ts";
+import { canReserve } from "./reserving.ts";
 import type { Proposal } from "./resize.ts";
 import { contendersOf, HOLDING_MAX, RoleCounts } from "./slots.ts";
 import { pass, stayAhead } from "./swap.ts";
@@ -233,6 +234,7 @@ function mayPreempt(turn: Turn, claim: ClaimRow): boolean {
     (obstacle === undefined || !isFinal(obstacle)) &&
     new Entitlement(state, { ...claim, count: unitOf(claim) }).isPossible() &&
     !awaitsOwnTeam(state, claim) &&
+    canReserve(state, claim) &&
     [...contendersOf(state)].some(([other]) => other === key)
   );
 }

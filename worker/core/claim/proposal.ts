@@ -15,11 +15,12 @@ import { Entitlement, spareUnits, startsLate } from "./candidates.ts";
 import { choose, countToFree } from "./choice.ts";
 import { stuckBefore } from "./entitled.ts";
 import { bestOf, countOf, Fitter } from "./openings.ts";
+import { REVIEW_INTERVAL_MS } from "./plans.ts";
 import { reclaimingOf } from "./queue.ts";
 import { admitsCount } from "./quota.ts";
 import { awaitsLimit, freesOnlyQuota, isChoiceCovered, isCoveredByQuota } from "./quota-victims.ts";
 import { type Proposal, resize } from "./resize.ts";
-import { passedBySwap } from "./swap.ts";
+import { letsOthersIn, passedBySwap } from "./swap.ts";
 import { countIn } from "./team-choice.ts";
 
 /**
@@ -36,8 +37,9 @@ export function bestProposal(
     if (passed.size === 0) return undefined;
     state.claims.passed = passed;
     const proposal = propose();
+    const isUsable = proposal && !awaitsContest(turn, proposal) && !letsOthersIn(turn, proposal);
     state.claims.passed = new Set();
-    return proposal && { proposal, passed };
+    return isUsable ? { proposal, passed } : undefined;
   };
   const gainingOver = (least: number) => (): Proposal | undefined => {
     const proposal = proposalFor(turn, claim, entitlement);
@@ -62,6 +64,17 @@ export function bestProposal(
   state.claims.passed = best.passed;
   const isEmpty = best.proposal === undefined || countIn(best.proposal.choice) === 0;
   return (isEmpty && reclaimingElsewhere(turn, claim)) || best.proposal;
+}
+
+/**
+ * Passed claims keep what they have collected. During a contest that room is in an offer, so the
+ * proposal has counted it as free.
+ */
+function awaitsContest({ state, nowMs }: Turn, { choice }: Proposal): boolean {
+  const offers = [...choice.places.keys()].flatMap((id) => state.index.offersOfAgent(id));
+  const isOpen = choice.victims.length > 0 && offers.some(({ contest }) => contest);
+  if (isOpen) state.claims.reviewPreemptionAt(nowMs + REVIEW_INTERVAL_MS);
+  return isOpen;
 }
 
 function gainOf(proposal: Proposal | undefined): number {

@@ -19,7 +19,7 @@ import { hasBegun, isOwed, personOf, unitOf } from "../facts/claim.ts";
 import { wantsGpus } from "../facts/gpus.ts";
 import { noticeOf, outranks, partingDepth, prioritiesOf } from "../facts/role.ts";
 import { isOrdinary } from "../offer/offer.ts";
-import { type Reclaim, reclaimOf } from "../share/reclaim.ts";
+import { fitsFairShare, type Reclaim, reclaimOf } from "../share/reclaim.ts";
 import type { ClaimObstacle, ClaimRow, PlanRow } from "../state/claim-rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
@@ -29,6 +29,8 @@ import { HOLDING_MAX } from "./slots.ts";
 
 /** So many claims of one client are in the queue, if all but the last of them have no room. */
 export const CLIENT_CLAIMS_MAX = 4;
+/** What ordering one claim costs, in the allocator's steps. */
+export const QUEUE_WORK = 8;
 
 /**
  * An offer that was lost counts as declined, and at the back a claim may never get another. A
@@ -46,7 +48,10 @@ interface Entry {
   readonly priorities: readonly number[];
   /** The depth of the siblings from which it takes back its fair share, or Infinity. */
   readonly reclaimsAt: number;
-  /** It is reclaiming tasks, perhaps a sibling's. A team that reclaims must find other victims. */
+  /**
+   * It is reclaiming tasks, perhaps a sibling's, so a team that reclaims must find other victims.
+   * Or it replaces a service's instances within the fair share, even if nothing is preemptible.
+   */
   readonly isOwedShare: boolean;
   /** Tasks are being stopped for it, or have been. */
   readonly hasPreempted: boolean;
@@ -99,13 +104,16 @@ const ORDER: readonly Rule[] = [
 
 /** `preemptor` is the key of a claim that is ordered as if it had already chosen victims. */
 export function queueOf(state: MasterState, preemptor?: string): readonly ClaimRow[] {
-  const { claims, tables } = state;
+  const { claims, index, tables } = state;
+  // A plan on new victims' room has no start until its holds are filled, which needs this order.
+  const isNewlyOwed = (key: string): boolean =>
+    claims.toRetime.has(key) && tables.plan.get(key)?.isOwed === true && index.hasVictims(key);
   const owed = [...claims.starts.keys()]
-    .filter((key) => isOwed(state, key) && key !== preemptor)
+    .filter((key) => (isOwed(state, key) || isNewlyOwed(key)) && key !== preemptor)
     .concat(preemptor ?? [])
     .flatMap((key) => tables.claim.get(key) ?? []);
   const wantedBy = (claim: ClaimRow): Quantities =>
-    meteredIn(state.index.holdsOfClaim(keyOf.claim(claim)).flatMap((it) => it.wanted));
+    meteredIn(index.holdsOfClaim(keyOf.claim(claim)).flatMap((it) => it.wanted));
   const wanted = new Map(state.allocation.hasQuota() ? owed.map((it) => [it, wantedBy(it)]) : []);
   const plans = new Map<ClaimRow | undefined, PlanRow>();
   for (const plan of tables.plan.values()) plans.set(tables.claim.get(keyOf.plan(plan)), plan);
@@ -146,7 +154,8 @@ export function queueOf(state: MasterState, preemptor?: string): readonly ClaimR
       path: claim.role.includes("/") ? claim.role.split("/") : [claim.role],
       priorities: prioritiesOf(state, claim.role),
       reclaimsAt: urgent.length > 0 ? Infinity : reclaimsAt,
-      isOwedShare: reclaim !== undefined && isOwed(state, keyOf.claim(claim)),
+      isOwedShare:
+        (reclaim !== undefined && isOwed(state, keyOf.claim(claim))) || isReplacement(state, claim),
       hasPreempted: owed.includes(claim) || reclaimed.get(claim) !== undefined,
       isGpuFirst: Number(isFirst),
       position: isAtBack ? LAST : position,
@@ -448,6 +457,11 @@ export function reclaimingOf(state: MasterState, claim: ClaimRow): Reclaim | und
   if (reclaim === undefined) return undefined;
   const count = claim.count - (state.tables.plan.get(keyOf.claim(claim))?.served ?? 0);
   return count <= reclaim.instances ? reclaim : undefined;
+}
+
+/** Whether a service needs new room for what it had, and an instance fits into its fair share. */
+function isReplacement(state: MasterState, claim: ClaimRow): boolean {
+  return claim.reclaims === true && fitsFairShare(state, claim);
 }
 
 /** Ends the claim's precedence, and lets it lose every tie. */

@@ -148,9 +148,13 @@ export class Rivals {
       role !== claim.role &&
       !outranks(state, claim.role, role) &&
       (reclaims || tables.belowDue.has(role) || this.#nowMs + reclaimAfterMs <= startMs);
-    return [...claims.ranks.keys()]
-      .flatMap((key) => tables.claim.get(key) ?? [])
-      .some((it) => mayBeGuaranteed(it) || (claims.mayPreempt && mayReclaim(it)));
+    const all = [...claims.ranks.keys()].flatMap((key) => tables.claim.get(key) ?? []);
+    const mayReplace = (it: ClaimRow): boolean =>
+      it.reclaims === true && !outranks(state, claim.role, it.role);
+    return (
+      all.some((it) => mayBeGuaranteed(it) || (claims.mayPreempt && mayReclaim(it))) ||
+      all.slice(all.indexOf(claim) + 1).some(mayReplace)
+    );
   }
 
   /**

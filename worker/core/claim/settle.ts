@@ -50,7 +50,7 @@ import {
 } from "./plans.ts";
 import { noteRepeat, promoteOverdue, reviewPrecedence } from "./precedence.ts";
 import { beginReview, preemptFor, settleNotices } from "./preempt.ts";
-import { drawTicket, queueOf, readPositions } from "./queue.ts";
+import { drawTicket, QUEUE_WORK, queueOf, readPositions } from "./queue.ts";
 import { meteredOf, type Promised, promise, promisedBefore, quotaObstacle } from "./quota.ts";
 import { noteSuccessor, reviewRecentUse } from "./recent-use.ts";
 import { nextToScan, scan, survey } from "./search.ts";
@@ -64,8 +64,6 @@ import { followTurnover } from "./turnover.ts";
 const PLANNING_WORK_PER_TURN = ALLOCATION_WORK_PER_TURN / 2;
 /** While maintenance is scheduled, its windows come nearer and end without any Change. */
 const MAINTENANCE_REVIEW_MS = 60_000;
-/** What ordering one claim costs, in the allocator's steps. */
-const QUEUE_WORK = 8;
 
 /** Returns the part of the turn's budget that it has used, from 0 to 1/2. */
 export function settleClaims(turn: Turn, { mayPlan }: { readonly mayPlan: boolean }): number {

@@ -9,9 +9,12 @@ import { unitOf } from "../facts/claim.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
+import type { Turn } from "../state/turn.ts";
 import { Entitlement } from "./candidates.ts";
+import { countOf, Fitter } from "./openings.ts";
 import { keepPrecedence } from "./precedence.ts";
 import { queueOf } from "./queue.ts";
+import type { Proposal } from "./resize.ts";
 import { holdersOf } from "./slots.ts";
 
 /** The keys of the holders that `pass` would put behind the claim. */
@@ -40,6 +43,29 @@ export function passedAmong(
   claims.precedences = precedences;
   claims.work -= state.tables.claim.size;
   return new Set(earlier.filter((it) => queue.indexOf(it) > queue.indexOf(key)));
+}
+
+/**
+ * Whether the victims' room would go to a claim that has no plan only because of the passed holds,
+ * and that the proposal's claim cannot pass. Call it while `claims.passed` is set.
+ */
+export function letsOthersIn({ state, nowMs }: Turn, { claim, choice }: Proposal): boolean {
+  const { claims, index, tables } = state;
+  const key = keyOf.claim(claim);
+  const agents = [...claims.passed]
+    .flatMap((it) => (choice.victims.length > 0 ? index.holdsOfClaim(it) : []))
+    .flatMap(({ agentId }) => (choice.places.has(agentId) && tables.agent.get(agentId)) || []);
+  const waiting = [...claims.ranks.keys()]
+    .slice(0, agents.length > 0 ? claims.ranks.get(key) : 0)
+    .filter((it) => tables.plan.get(it)?.obstacle?.type === "NO_ROOM");
+  const behind = waiting.length > 0 ? passedAmong(state, key, waiting) : new Set();
+  return waiting.some((it) => {
+    const other = behind.has(it) ? undefined : tables.claim.get(it);
+    if (other === undefined) return false;
+    const fitter = new Fitter(state, other);
+    const open = agents.filter((agent) => fitter.mayHold(agent, nowMs));
+    return countOf(open.flatMap((agent) => fitter.openingsOf(agent))) >= other.count;
+  });
 }
 
 /** Gives the claim an earlier precedence than all claims that preempt nothing. */

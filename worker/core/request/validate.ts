@@ -82,6 +82,7 @@ export function validateRequests(
       ...namesOf(framework, claim),
       ...(lenders.length > 0 && { loans: { count: loans, lenders } }),
       ...(reclaims && { reclaims }),
+      ...(claim.reserves && { reserves: true }),
     });
   }
   const keeps: AskedKeep[] = [];

@@ -33,6 +33,8 @@ export interface ClaimRow extends Row {
   readonly loans?: { readonly count: number; readonly lenders: readonly string[] };
   /** It reclaims its role's fair share at once, even if the policy has reclaiming turned off. */
   readonly reclaims?: true;
+  /** Its instances reserve their resources before they start. */
+  readonly reserves?: true;
   /** Thousandths, for each instance. */
   readonly resources: Quantities;
   /** The host ports of each instance; 0 stands for any. With a fixed one, `perAgent` is 1. */

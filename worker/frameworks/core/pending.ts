@@ -46,6 +46,8 @@ export interface Pending {
   readonly loans?: { readonly count: number; readonly lenders: readonly string[] } | undefined;
   /** It may preempt up to its role's fair share, whatever the policy says. Only for services. */
   readonly reclaims?: boolean | undefined;
+  /** Its instances reserve their resources before they start. */
+  readonly reserves?: boolean | undefined;
   /** All instances start at once, or none. Such work is claimed without delay. */
   readonly together?: boolean | undefined;
   readonly perAgent?: number | undefined;
@@ -154,6 +156,7 @@ export function claimOf(
     lenders: pending.loans?.lenders,
     loans: pending.loans?.count,
     reclaims: pending.reclaims || undefined,
+    reserves: pending.reserves || undefined,
     backlog: Math.min(pending.backlog ?? 0, BACKLOG_MAX) || undefined,
     similar: Math.min(pending.similar ?? 0, BACKLOG_MAX) || undefined,
   });

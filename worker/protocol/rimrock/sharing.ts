@@ -40,6 +40,7 @@ export interface Claim {
   readonly lenders?: readonly string[];
   readonly loans?: number;
   readonly reclaims?: boolean;
+  readonly reserves?: boolean;
 }
 
 /** `rimrock.sharing.Budget` */

@@ -224,9 +224,10 @@ function moveOf(
   const author = state.services.get(spec.id)?.author;
   const needs = author ? needsFor(author, needsOf(spec)) : needsOf(spec);
   const { sites } = check.placeWithFleets(needs, here.length, { excluded, peers });
-  for (const { agentId } of sites) check.allocate(agentId, amountsOf(spec, 1));
   const stopsFirst = forbidsOverlap(spec, here.length + elsewhere.length);
   const quota = stopsFirst ? undefined : check.quota.shortage(spec.role, amountsOf(spec, 1));
+  // Without quota, its instances leave that room to the services that follow.
+  for (const { agentId } of quota ? [] : sites) check.allocate(agentId, amountsOf(spec, 1));
   const avoided = [...excluded].flatMap((id) => id ?? []);
   const demand = { needs, count: here.length, reclaims: true, avoided, replaces: here, stopsFirst };
   return { demand, peers, placed: sites.length, quota };

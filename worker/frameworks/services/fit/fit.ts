@@ -40,6 +40,7 @@ import {
   type Start,
   startOf,
   startsBeforeStopping,
+  surgeOf,
   type Way,
   type Wish,
 } from "./rollout.ts";
@@ -48,6 +49,7 @@ import {
   outageText,
   preemptionText,
   roomAdvice,
+  SURGE_TEXT,
   stallText,
 } from "./room-advice.ts";
 import { runtimeWarnings } from "./runtimes.ts";
@@ -60,6 +62,8 @@ const STEPS_MAX = 25_000;
 interface Lack {
   readonly wish: Wish;
   readonly start: Start | undefined;
+  /** The rollout needs no more than `start`, but preempts for these instances if it may. */
+  readonly surge?: Demand | undefined;
   /** Set if its instances do not fit even in place of the old ones. */
   readonly misfit: Misfit | undefined;
   /** For all of its new instances. */
@@ -119,7 +123,9 @@ async function checkAgents(visit: Visit<ServicesKinds>, wishes: readonly Wish[])
       const isShort = fit.lacks.some(({ start, misfit }) => start ?? misfit);
       const isSettled = !isShort && fit.misfits.size === 0 && !(isPinned && check.isPartial);
       if (check.survey.isComplete || isSettled)
-        return isShort ? await withForecast(visit, check, fit) : fit;
+        return isShort || fit.lacks.some(({ surge }) => surge)
+          ? await withForecast(visit, check, fit)
+          : fit;
     }
   } catch (error) {
     if (!SchedulerError.is(error)) throw error;
@@ -183,6 +189,7 @@ function lackOf(state: State, check: FitCheck, wish: Wish, checked: Needs): Lack
   // A migration has ended by the time that the next services need its room.
   if (wish.lenders && !staysInPlace(spec))
     return { wish, start, misfit: undefined, demand: undefined, isQuota: false };
+  const surge = surgeOf(state, check, wish, needs);
   // Both run, as each keeps count for the services that follow.
   const [room, quota] = [takeRoom(state, check, wish, needs), takeQuota(state, check, wish)];
   const [why, isQuota] = [room ?? quota, quota !== undefined];
@@ -200,7 +207,7 @@ function lackOf(state: State, check: FitCheck, wish: Wish, checked: Needs): Lack
     stopsFirst: !startsBeforeStopping(wish, launched),
   };
   const isClaimed = count > 0 && !(staysInPlace(spec) && replaces.length > 0);
-  return { wish, start, misfit, demand: isClaimed ? demand : undefined, isQuota };
+  return { wish, start, surge, misfit, demand: isClaimed ? demand : undefined, isQuota };
 }
 
 async function withForecast(
@@ -208,9 +215,13 @@ async function withForecast(
   check: FitCheck,
   fit: Draft,
 ): Promise<Fit> {
-  const demands = fit.lacks.flatMap(({ start, demand }) => [start?.demand ?? [], demand ?? []]);
-  const rooms = await forecast(visit, demands.flat());
+  const demands = fit.lacks.flatMap(({ start, surge, demand }) => [surge, start?.demand, demand]);
+  const rooms = await forecast(
+    visit,
+    demands.flatMap((it) => it ?? []),
+  );
   const [misfits, ways] = [new Map(fit.misfits), new Map<string, Way>()];
+  const warnings = new Map(fit.warnings);
   for (const lack of fit.lacks) {
     const [{ id }, allowedMs] = [lack.wish.spec, allowedMsOf(visit.state(), lack.wish.spec)];
     const { way, demand } = lack.start ?? {};
@@ -225,8 +236,10 @@ async function withForecast(
       allowedMs,
     );
     if (misfit) misfits.set(id, misfit);
+    if (!misfit?.preempts && rooms.get(lack.surge)?.noticeMs !== undefined)
+      warnings.set(id, [...(warnings.get(id) ?? []), SURGE_TEXT]);
   }
-  return { ...fit, misfits, ways };
+  return { ...fit, misfits, ways, warnings };
 }
 
 type Rooms = ReadonlyMap<Demand | undefined, Room>;

@@ -124,6 +124,25 @@ export function startOf(
   return { way, demand: { needs, count, reclaims, agents, isBrief: canaries === 0 } };
 }
 
+/** All new instances that a rollout starts at once, if they do not fit beside the old ones. */
+export function surgeOf(
+  state: State,
+  check: FitCheck,
+  wish: Wish,
+  needs: Needs,
+): Demand | undefined {
+  const { spec, isRollBack } = wish;
+  const launched = launchedOf(state, spec.id).length;
+  const all = countOf(spec, launched);
+  const { maxCapacity } = rollingBounds(spec, { count: all, isRollBack });
+  const count = Math.min(all, maxCapacity - launched);
+  if (count <= 0 || launched > all || outdatedOf(state, wish).length === 0) return undefined;
+  const lack =
+    check.quota.shortage(spec.role, times(scalarsOf(spec), count)) ??
+    check.placeWithFleets(needs, count).sentence;
+  return lack ? { needs, count, reclaims: false, isBrief: true } : undefined;
+}
+
 /** By agent, the CPUs of each instance that can lend them. */
 function loansOf(state: State, { role }: RunSpec, instances: readonly InstanceRow[]) {
   const loans = new Map<string, readonly number[]>();

@@ -9,6 +9,10 @@ import { BORROW_AFTER_MS, STOP_FIRST_AFTER_MS } from "../model/when-full.ts";
 /** For instances that would not fit even if all other work were preempted. */
 export const AGENT_ADVICE = "To make room, add an agent that the service can use.";
 
+export const SURGE_TEXT =
+  "To start all new instances at once, the update may preempt tasks of preemptible roles. " +
+  "To start fewer at a time, lower 'upgradeStrategy.maximumOverCapacity'.";
+
 /** `roles` are those that the caller sees. With `reclaims`, the work may take its fair share. */
 export function roomAdvice(
   roles: readonly RoleDocument[],

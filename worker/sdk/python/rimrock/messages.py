@@ -1179,6 +1179,7 @@ class Claim(_Claim, total=False):
     lenders: list[str]
     loans: int
     reclaims: bool
+    reserves: bool
 
 
 class Budget(TypedDict):

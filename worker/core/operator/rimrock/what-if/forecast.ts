@@ -11,6 +11,7 @@ import { prng } from "../../../../std/prng.ts";
 import { Entitlement, type Members, membersOf } from "../../../claim/candidates.ts";
 import { choose } from "../../../claim/choice.ts";
 import { bestOf, Fitter } from "../../../claim/openings.ts";
+import { QUEUE_WORK, queueOf } from "../../../claim/queue.ts";
 import { isChoiceCovered } from "../../../claim/quota-victims.ts";
 import { openingsBy } from "../../../claim/resize.ts";
 import { countIn } from "../../../claim/team-choice.ts";
@@ -112,6 +113,9 @@ function preempt(turn: Turn, claim: ClaimRow): ReturnType<typeof choose> {
   const { count, frameworkId, role } = claim;
   // Only a stored claim counts toward its role's fair share.
   tables.claim.put(claim);
+  // What later claims hold is room for this one.
+  state.claims.ranks = new Map(queueOf(state).map((it, at) => [keyOf.claim(it), at]));
+  state.claims.work -= QUEUE_WORK * tables.claim.size;
   const fitter = new Fitter(state, claim);
   const open = bestOf(openingsBy(turn, claim, nowMs), count).map(({ agentId }) => agentId);
   const choice = choose(turn, fitter, new Entitlement(state, claim), { count, known: [], open });

@@ -26,6 +26,7 @@ import {
   type Replicas,
   replicasOf,
 } from "../lifecycle/replicas.ts";
+import { reserves } from "../rows/bounds.ts";
 import type { Definition, InstanceRow } from "../rows.ts";
 import { agentOf, definitionAt, ownedOf, rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
@@ -100,6 +101,7 @@ function pendingVolumes(state: State): readonly Pending[] {
       agents: [agentId],
       author: pending.author,
       reclaims: true,
+      reserves: true,
       claimAfterMs: CLAIM_AFTER_MS,
       sinceMs,
     };
@@ -179,6 +181,7 @@ function pendingOf(
     ...(scalars && { needs: { ...one.needs, parts: [{ scalars }], volumes: [] } }),
     count: agents?.length ?? Math.min(alike.length, reclaimed || most),
     isKept,
+    reserves: reserves(spec) && !first.reservation,
     claimAfterMs: isKept ? CLAIM_KEPT_AFTER_MS : CLAIM_AFTER_MS,
     // It would decline what is kept for it while it waits for other agents' offers.
     sinceMs: isKept

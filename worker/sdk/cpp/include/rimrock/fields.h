@@ -171,7 +171,7 @@ inline constexpr const char* CALL_FIELDS = R"({
 "scheduler.Call.Request":{"requests":"Request","rimrock":"rimrock.sharing.Requests"},
 "Request":{"agent_id":"AgentID","resources":"Resource"},
 "rimrock.sharing.Requests":{"claims":"rimrock.sharing.Claim","budgets":"rimrock.sharing.Budget","backfill_roles":"","wants_notice":"","keep":"rimrock.sharing.Keep","every_agent":"rimrock.sharing.Claim","demand":"rimrock.sharing.Claim"},
-"rimrock.sharing.Claim":{"id":"","role":"","count":"","resources":"rimrock.operator.AmountsEntry","per_agent":"","together":"","constraints":"scheduler.OfferConstraints.RoleConstraints","agents":"","avoided_agents":"","abilities":"","limit_seconds":"","ports":"","spread":"","backlog":"","similar":"","name":"","author":"","user":"","launched":"","backfill_seconds":"","may_yield":"","lenders":"","loans":"","reclaims":""},
+"rimrock.sharing.Claim":{"id":"","role":"","count":"","resources":"rimrock.operator.AmountsEntry","per_agent":"","together":"","constraints":"scheduler.OfferConstraints.RoleConstraints","agents":"","avoided_agents":"","abilities":"","limit_seconds":"","ports":"","spread":"","backlog":"","similar":"","name":"","author":"","user":"","launched":"","backfill_seconds":"","may_yield":"","lenders":"","loans":"","reclaims":"","reserves":""},
 "rimrock.operator.AmountsEntry":{"*":""},
 "rimrock.sharing.Budget":{"key":"","keep":""},
 "rimrock.sharing.Keep":{"id":"","role":"","resources":"rimrock.operator.AmountsEntry"},

@@ -1,0 +1,42 @@
+/** A role cannot reserve what it has borrowed, so stopping tasks for such room would be in vain. */
+
+import { quantityOf } from "../../resources/quantities.ts";
+import { topRole } from "../../resources/roles.ts";
+import { allocationOf } from "../allocator/allocation.ts";
+import { noticeOf } from "../facts/role.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
+import type { MasterState } from "../state/state.ts";
+
+/** False if the claim needs a reservation, which a lent guarantee forbids whatever it stops. */
+export function canReserve(state: MasterState, claim: ClaimRow): boolean {
+  if (!claim.reserves) return true;
+  const quota = allocationOf(state).quota();
+  const lent = [...(quota?.names() ?? [])]
+    .filter((team) => quota?.lendsTo(team, claim.role))
+    .flatMap((team) => Object.keys(state.tables.role.get(team)?.quota?.guarantees ?? {}));
+  return Object.entries(claim.resources).every(
+    ([kind, each]) =>
+      !lent.includes(kind) || each <= beyondGuarantees(state, topRole(claim.role), kind),
+  );
+}
+
+/** What the other teams' guarantees leave, once all preemptible and spare work has ended. */
+function beyondGuarantees(state: MasterState, own: string, kind: string): number {
+  const { allocation, claims, tables } = state;
+  const use = allocationOf(state).roleUse();
+  const staying = new Map<string, number>();
+  for (const [role, used] of use.byRole()) {
+    const amounts = noticeOf(tables.role, role) === undefined ? used : use.reservedFor(role);
+    staying.set(topRole(role), (staying.get(topRole(role)) ?? 0) + quantityOf(amounts, kind));
+  }
+  const teams = new Set([...staying.keys(), ...(allocationOf(state).quota()?.names() ?? [])]);
+  claims.work -= teams.size;
+  let left = quantityOf(allocation.total, kind);
+  for (const team of teams) {
+    const isPreemptible = noticeOf(tables.role, team) !== undefined;
+    const spare = isPreemptible ? 0 : quantityOf(use.bySpareWork(team), kind);
+    const guarantees = team === own ? {} : (tables.role.get(team)?.quota?.guarantees ?? {});
+    left -= Math.max((staying.get(team) ?? 0) - spare, quantityOf(guarantees, kind));
+  }
+  return left;
+}
