@@ -88,7 +88,9 @@ function* surprisesOf(history: History, action: Action, work: Work) {
   const isAnnounced = Object.values(action.plan.services).some((it) =>
     /preempts|may preempt/.test(it),
   );
-  if (!isAnnounced && victims.length > 0) yield `preempted ${victims[0].name} ${when}`;
+  // Another service's update may have given the notice before the action.
+  const isOthers = before.waiting.some(isService);
+  if (!isAnnounced && !isOthers && victims.length > 0) yield `preempted ${victims[0].name} ${when}`;
 }
 
 /** A retirement names the batch work that it stops, stops it at its deadline, and ends. */

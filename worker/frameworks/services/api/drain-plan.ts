@@ -2,6 +2,7 @@
 
 import type { DrainedService, DrainPlan } from "../../../protocol/services/answers.ts";
 import { instancesOf, isResident, type RunSpec } from "../../../protocol/services/run-spec.ts";
+import { topRole } from "../../../resources/roles.ts";
 import type { Site } from "../../../sdk/placement/site.ts";
 import { formatCount, formatNumber } from "../../../std/readable.ts";
 import { needsFor } from "../../core/tenants.ts";
@@ -26,7 +27,7 @@ import { type Asking, texts } from "./asking.ts";
 interface Planning {
   readonly state: State;
   readonly nowMs: number;
-  /** The services compete for what is free, in the order of their ids. */
+  /** The services compete for what is free, the team with the smallest share first. */
   readonly check: FitCheck;
   readonly drained: ReadonlySet<string | undefined>;
   /** By service id. */
@@ -38,6 +39,8 @@ interface Move {
   readonly peers: readonly Site[];
   /** How many of the instances the other agents can take. */
   readonly placed: number;
+  /** Other work holds room where they would start, so the master's queue decides. */
+  readonly meetsHolds: boolean;
   /** A message, if its role has no quota for a replacement. */
   readonly quota: string | undefined;
   /** Set if it preempts. */
@@ -63,20 +66,31 @@ export async function drainPlan(asking: Asking<"GET /services/drain-plan">): Pro
     const services = [...ids]
       .filter((id) => findService(state, visit.caller, id))
       .sort()
-      .flatMap((id) => planOf(planning, replicasOf(state, id, nowMs)) ?? []);
+      .map((id) => replicasOf(state, id, nowMs))
+      .sort((a, b) => shareOf(check, a) - shareOf(check, b))
+      .flatMap((it) => planOf(planning, it) ?? [])
+      .sort((a, b) => (a.id < b.id ? -1 : 1));
     return { services: services.map((it) => withNotice(it, moves.get(it.id)?.noticeMs)) };
   };
   const withoutPreemption = plan();
-  if (![...moves.values()].some(isShort)) return withoutPreemption;
+  if (![...moves.values()].some((it) => isShort(it) || it.meetsHolds)) return withoutPreemption;
   // Those that fit take their room before any notice has passed.
   const ordered = [...moves].sort(([, a], [, b]) => Number(isShort(a)) - Number(isShort(b)));
   const demands = new Map(ordered.map(([id, it]) => [id, withSpread(check, it)]));
   const rooms = await forecast(visit, [...demands.values()]);
   for (const [id, move] of moves) {
     const room = rooms.get(demands.get(id));
-    if (room && isShort(move)) moves.set(id, withRoom(check, move, room));
+    // The forecast knows no fleets, and its last room may be cut short if others are missing.
+    const isExact = rooms.size === moves.size && check.fleetRoom.fleets.length === 0;
+    if (room && (isShort(move) || (move.meetsHolds && isExact)))
+      moves.set(id, withRoom(check, move, room));
   }
   return plan();
+}
+
+function shareOf({ survey }: FitCheck, { definition }: Replicas): number {
+  const team = topRole(definition.spec.role);
+  return survey.roles.find(({ name }) => name === team)?.rimrock.share ?? 0;
 }
 
 function isShort({ demand, placed, quota }: Move): boolean {
@@ -97,7 +111,8 @@ function withRoom(check: FitCheck, move: Move, { agents, noticeMs }: Room): Move
   const machines = check.survey.machines.filter(({ id }) => agents.includes(id));
   const wish = { needs: demand.needs, instances: agents.length, peers };
   const placed = check.countOnEmpty(machines, wish);
-  return placed > 0 ? { ...move, placed, noticeMs, quota: undefined } : move;
+  if (placed > 0) return { ...move, placed, noticeMs, quota: undefined };
+  return isShort(move) ? move : { ...move, placed };
 }
 
 function withNotice(service: DrainedService, noticeMs: number | undefined): DrainedService {
@@ -230,5 +245,9 @@ function moveOf(
   for (const { agentId } of quota ? [] : sites) check.allocate(agentId, amountsOf(spec, 1));
   const avoided = [...excluded].flatMap((id) => id ?? []);
   const demand = { needs, count: here.length, reclaims: true, avoided, replaces: here, stopsFirst };
-  return { demand, peers, placed: sites.length, quota };
+  const used = new Set(sites.map(({ agentId }) => agentId));
+  const meetsHolds = check.survey.machines.some(
+    ({ id, holds }) => used.has(id) && holds?.some(({ kept }) => !kept),
+  );
+  return { demand, peers, placed: sites.length, meetsHolds, quota };
 }

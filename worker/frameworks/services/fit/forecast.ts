@@ -30,7 +30,7 @@ export interface Room {
   readonly noticeMs: number | undefined;
 }
 
-/** The demands compete in order. Empty if no role is preemptible, or the master cannot say. */
+/** The demands compete in order. Empty if nothing is preemptible or held, or the master cannot say. */
 export async function forecast(
   context: FitContext,
   demands: readonly Demand[],

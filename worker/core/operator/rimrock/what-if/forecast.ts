@@ -4,7 +4,7 @@
  */
 
 import { builtInOfPrincipal } from "../../../../api/built-ins.ts";
-import type { ExecutorId } from "../../../../protocol/ids.ts";
+import type { ExecutorId, FrameworkId } from "../../../../protocol/ids.ts";
 import type * as rimrock from "../../../../protocol/rimrock/operator.ts";
 import { defined } from "../../../../std/assert.ts";
 import { prng } from "../../../../std/prng.ts";
@@ -20,17 +20,30 @@ import { noticeOf, outranks } from "../../../facts/role.ts";
 import { runningOn, runsUnder } from "../../../offer/loan.ts";
 import { type AskedClaim, CLAIM_AGENTS_MAX } from "../../../request/validate.ts";
 import type { ClaimRow } from "../../../state/claim-rows.ts";
-import type { TableName } from "../../../state/rows.ts";
+import type { TableName, TaskRow } from "../../../state/rows.ts";
 import { type MasterState, newSeq } from "../../../state/state.ts";
 import { keyOf, taskKey } from "../../../state/tables.ts";
 import type { Turn } from "../../../state/turn.ts";
 
-/** In the allocator's steps. Instances that it does not reach count as unplaced. */
+/** In the allocator's steps. The wishes that it does not reach get no forecast. */
 const WORK_MOST = 2_000_000;
 
 export interface ServiceWish extends Omit<rimrock.WhatIfService, "claim"> {
   readonly claim: AskedClaim;
 }
+
+/** How far the forecast of one wish has come. */
+interface Progress {
+  readonly claim: ClaimRow;
+  /** The tasks that it has yet to replace. */
+  readonly old: TaskRow[];
+  readonly agents: string[];
+  readonly avoidedAgents: string[];
+  /** The choices that have freed its room, for it or for an earlier wish. */
+  readonly choices: Set<Chosen>;
+}
+
+type Chosen = NonNullable<ReturnType<typeof choose>>;
 
 /** Call it in a rehearsal, which restores all but the rows. */
 export function forecast(
@@ -38,21 +51,49 @@ export function forecast(
   nowMs: number,
   wishes: readonly ServiceWish[],
 ): readonly rimrock.WhatIfRoom[] {
-  const { framework, role } = state.tables;
+  const { claim, framework, hold, role } = state.tables;
   const services = framework.rows().find((it) => builtInOfPrincipal(it.principal) === "services");
-  if (!services || role.rows().every(({ noticeMs }) => noticeMs === undefined)) return [];
+  const isPreemptible = role.rows().some(({ noticeMs }) => noticeMs !== undefined);
+  if (!services || (!isPreemptible && hold.size === 0)) return [];
   const turn = { state, nowMs, random: prng(1), principal: {}, effects: [] };
-  const row = { id: "what-if", frameworkId: services.id, position: 0, createdMs: nowMs };
   state.claims.work = WORK_MOST;
-  const rooms = wishes.map((wish) => {
+  const all = wishes.map((wish) => ({ wish, progress: progressOf(turn, services.id, wish) }));
+  const lasting = all.flatMap(({ wish, progress }) => (wish.is_temporary ? [] : progress));
+  // Only a stored claim counts toward its role's fair share, and so lowers those of the others.
+  for (const it of lasting) claim.put(it.claim);
+  const reached: Progress[] = [];
+  for (const { wish, progress } of all) {
+    if (state.claims.work <= 0) break;
     const mark = state.changes.length;
-    const count = Math.min(wish.claim.count, CLAIM_AGENTS_MAX);
-    const room = roomFor(turn, { ...wish.claim, ...row, count, seq: newSeq(state) }, wish);
+    if (wish.stops_first) stopOld(state, progress, 1);
+    advance(turn, progress, lasting);
     if (wish.is_temporary) undoFrom(state, mark);
-    return room;
-  });
+    reached.push(progress);
+  }
+  // A wish that may preempt nothing still gets what later ones leave of their victims' room.
+  if (lasting.length > 1) for (const it of lasting) advance(turn, it, lasting);
   undoFrom(state, 0);
-  return rooms;
+  return reached.map(({ agents, choices }) => {
+    const victims = [...choices].flatMap((it) => it.victims);
+    const notices = new Set(victims.map((it) => noticeOf(role, it.role) ?? 0));
+    const victim_count = victims.reduce((sum, { tasks }) => sum + tasks, 0);
+    return { agents, victim_count, notice_seconds: Math.max(0, ...notices) / 1_000 };
+  });
+}
+
+function progressOf({ state, nowMs }: Turn, frameworkId: FrameworkId, wish: ServiceWish): Progress {
+  const { role, count, avoidedAgents = [] } = wish.claim;
+  const seq = newSeq(state);
+  const row = { seq, id: `what-if-${seq}`, frameworkId, position: 1, createdMs: nowMs };
+  return {
+    claim: { ...wish.claim, ...row, count: Math.min(count, CLAIM_AGENTS_MAX) },
+    old: (wish.replaces ?? [])
+      .flatMap((id) => state.tables.task.get(taskKey(frameworkId, id)) ?? [])
+      .filter((task) => task.role === role),
+    agents: [],
+    avoidedAgents: [...avoidedAgents],
+    choices: new Set(),
+  };
 }
 
 function undoFrom(state: MasterState, mark: number): void {
@@ -62,56 +103,49 @@ function undoFrom(state: MasterState, mark: number): void {
   state.changes = earlier;
 }
 
-function roomFor(turn: Turn, whole: ClaimRow, wish: ServiceWish): rimrock.WhatIfRoom {
+/** Places as many more of the instances as it can. */
+function advance(turn: Turn, progress: Progress, others: readonly Progress[]): void {
   const { state } = turn;
   const { tables, claims } = state;
-  const { role, frameworkId, perAgent = Infinity } = whole;
-  const old = (wish.replaces ?? [])
-    .flatMap((id) => tables.task.get(taskKey(frameworkId, id)) ?? [])
-    .filter((task) => task.role === role);
-  const stopOld = (count: number): void => {
-    for (const task of old.splice(0, count)) {
-      const pod = runningOn(state, task).filter(runsUnder(task.executorId ?? ""));
-      remove(
-        state,
-        membersOf(
-          state,
-          state.index.tasksOfAgent(task.agentId).filter((it) => pod.includes(it)),
-        ),
-      );
-    }
-  };
+  const { claim: whole, agents, avoidedAgents, choices } = progress;
   // A claim that may preempt goes ahead of those that only wait.
-  const waiting = tables.claim.rows().filter((it) => !outranks(state, it.role, role));
+  const waiting = tables.claim.rows().filter((it) => !outranks(state, it.role, whole.role));
   claims.passed = new Set(waiting.map(keyOf.claim).filter((key) => !isOwed(state, key)));
-  const [agents, avoidedAgents]: [string[], string[]] = [[], [...(whole.avoidedAgents ?? [])]];
-  let [most, victims, noticeMs] = [whole.count, 0, 0];
-  if (wish.stops_first) stopOld(1);
+  let most = whole.count;
   while (most > 0 && agents.length < whole.count && claims.work > 0) {
     const count = Math.min(most, whole.count - agents.length);
-    const asked = { count, most: count };
-    const choice = preempt(turn, { ...whole, count, asked, avoidedAgents: [...avoidedAgents] });
+    const size = { count, asked: { count, most: count }, avoidedAgents: [...avoidedAgents] };
+    const choice = preempt(turn, { ...whole, ...size, position: 0 });
     if (choice === undefined) {
       most = count >> 1;
       continue;
     }
     for (const [id, instances] of choice.places) agents.push(...Array(instances).fill(id));
-    if (perAgent < Infinity) avoidedAgents.push(...choice.places.keys());
-    for (const victim of choice.victims) {
-      victims += victim.tasks;
-      noticeMs = Math.max(noticeMs, noticeOf(tables.role, victim.role) ?? 0);
-    }
-    stopOld(countIn(choice));
+    if (whole.perAgent !== undefined) avoidedAgents.push(...choice.places.keys());
+    const isShared = (it: Chosen): boolean =>
+      it.victims.some(({ frees }) => [...frees.keys()].some((id) => choice.places.has(id)));
+    for (const it of others.flatMap((other) => [...other.choices]).filter(isShared))
+      choices.add(it);
+    choices.add(choice);
+    stopOld(state, progress, countIn(choice));
   }
-  return { agents, victim_count: victims, notice_seconds: noticeMs / 1_000 };
+  if (agents.length < whole.count) tables.claim.put(whole);
+  else tables.claim.delete(keyOf.claim(whole));
+}
+
+function stopOld(state: MasterState, { old }: Progress, count: number): void {
+  for (const task of old.splice(0, count)) {
+    const pod = runningOn(state, task).filter(runsUnder(task.executorId ?? ""));
+    const members = state.index.tasksOfAgent(task.agentId).filter((it) => pod.includes(it));
+    remove(state, membersOf(state, members));
+  }
 }
 
 /** An executor stands for the new instances on each agent. */
-function preempt(turn: Turn, claim: ClaimRow): ReturnType<typeof choose> {
+function preempt(turn: Turn, claim: ClaimRow): Chosen | undefined {
   const { state, nowMs } = turn;
   const { tables } = state;
   const { count, frameworkId, role } = claim;
-  // Only a stored claim counts toward its role's fair share.
   tables.claim.put(claim);
   // What later claims hold is room for this one.
   state.claims.ranks = new Map(queueOf(state).map((it, at) => [keyOf.claim(it), at]));
@@ -120,7 +154,6 @@ function preempt(turn: Turn, claim: ClaimRow): ReturnType<typeof choose> {
   const open = bestOf(openingsBy(turn, claim, nowMs), count).map(({ agentId }) => agentId);
   const choice = choose(turn, fitter, new Entitlement(state, claim), { count, known: [], open });
   const isUsable = choice && countIn(choice) > 0 && isChoiceCovered(state, claim, choice);
-  tables.claim.delete(fitter.key);
   if (!isUsable) return undefined;
   for (const victim of choice.victims) remove(state, victim);
   for (const [agentId, instances] of choice.places) {
