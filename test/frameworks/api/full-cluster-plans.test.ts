@@ -10,6 +10,7 @@ const BEHAVIORS = { "./migrate": { exits: 0, after: "5s" }, "./train": { stops: 
 const SHARE = ["role preemptible ml=30s"];
 const PRIORITY = [...SHARE, "role priority shop=10"];
 const GUARANTEE = [...SHARE, "quota set shop --guarantee cpus=7 --guarantee mem=7168"];
+const RECLAIM = "policy set drf --reclaim-after ";
 const EXPLICIT = { upgradeStrategy: { minimumHealthCapacity: 1 } };
 const MIGRATES = { rimrock: { before: "./migrate" } };
 const CANARIES = { rimrock: { canaries: 2 } };
@@ -106,6 +107,9 @@ describe("the plan of an update", () => {
     [/preempts/, { lines: SHARE, instances: 3, full: "cpus" }, CANARIES],
     [/preempts/, { lines: PRIORITY, instances: 2, full: "cpus" }, {}],
     [/preempts/, { lines: PRIORITY }, EXPLICIT],
+    [/preempts.*up to 30 s/, { lines: [...SHARE, `${RECLAIM}30s`] }, EXPLICIT],
+    [/preempts.*up to 90 s/, { lines: [...SHARE, `${RECLAIM}1h --min-run-time 90s`] }, {}],
+    [/borrow/, { full: "cpus", lines: [...SHARE, `${RECLAIM}30s`] }, {}],
     [/preempts/, { lines: PRIORITY }, { instances: 3 }],
     [/preempts/, { lines: GUARANTEE, instances: 6 }, EXPLICIT],
     [/^(?!.*preempts)/, { lines: PRIORITY, instances: 3 }, { instances: 2 }],
@@ -209,6 +213,27 @@ describe("the plan of an update", () => {
     const [{ misfit }] = (await it.deploy({})).plan.services;
     await it.watch(120);
     expect([misfit.preempts, it.tasks("./serve 2").length]).toEqual([true, 1]);
+  });
+
+  test("does not promise loans if one old instance's agent has no memory to spare", async () => {
+    const it = await crowded({ full: "cpus", instances: 4, mem: 7_000 });
+    expect(textOf((await it.deploy({})).plan)).toMatch(/keeping at least 3 .*1 instance stops/);
+    expect([await it.watch(240), it.tasks("./serve 2").length]).toEqual([3, 4]);
+  });
+
+  test("does not count on the room that an earlier gang holds", async () => {
+    const it = await crowded({ instances: 2, queue: 8, lines: ["role priority lab=10"] });
+    await it.queueGang(10);
+    expect(textOf((await it.deploy({})).plan)).toMatch(/1 instance stops/);
+    expect([await it.watch(120), it.tasks("./serve 2").length]).toEqual([1, 2]);
+  });
+
+  test("lets canaries pass a gang only within the fair share", async () => {
+    const it = await crowded({ instances: 3, queue: 6 });
+    await it.queueGang(9);
+    await it.deploy({ rimrock: { canaries: 3 } });
+    await it.watch(30);
+    expect(it.tasks("./serve 2")).toHaveLength(1);
   });
 
   test("counts the room that a gang holds for a canary", async () => {

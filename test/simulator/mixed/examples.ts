@@ -30,6 +30,12 @@ function besideGpuTeam(...work) {
 }
 
 export const EXAMPLES = {
+  "an urgent subrole does not take the quota of a reservation that is away": example([4, 8], 500, [
+    ...[quota("a", { limit: 4 }), notice("a"), priority("a/urgent")],
+    submit(5, "service0", "a/x", [1, 2], { volume: true, host: "m0" }),
+    submit(20, "run1", "a/urgent", [8, 1], { host: "m1" }),
+    { at: 25, type: "reboot", name: "service0", lasts: 180 },
+  ]),
   "a run spares a GPU task whose CPUs would go to an earlier claim for GPUs": example(
     [8, { cpus: 4, gpus: 2 }],
     240,

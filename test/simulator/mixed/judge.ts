@@ -88,12 +88,6 @@ function* judgeLimits(moments: Moments) {
       if (RESOURCES.some((it) => amountOf(here, it) > (room[it] ?? 0)))
         yield `${machine.name} is overfull at ${now.at} s`;
     }
-    // A sibling may take the quota that is kept for a lost reservation, which returns all the same.
-    const isTaken = (task: Placed) =>
-      task.volume &&
-      now.notice(task) &&
-      known.some((it) => teamOf(it) === teamOf(task) && now.rank(it, task) > 0) &&
-      now.actions.some(({ machine }) => machine === task.machine);
     // Quota is kept for instances that were running. An idle reservation returns like a lost task.
     const wasIdle = (task: Placed) =>
       task.volume &&
@@ -104,7 +98,7 @@ function* judgeLimits(moments: Moments) {
           at > task.at &&
           now.started(task).every(({ start }) => start > at),
       );
-    const counted = known.filter((it) => !isTaken(it) && !wasIdle(it));
+    const counted = known.filter((it) => !wasIdle(it));
     for (const work of now.isCalm() ? now.works : [])
       if (now.allowance(work, counted) < 0) yield `${work.role} is above a limit at ${now.at} s`;
     // Whatever has returned with an agent, no batch task starts until the team is within its limit.

@@ -59,7 +59,10 @@ function* surprisesOf(history: History, action: Action, work: Work) {
   if (!end || before.lacking(work) !== 0 || before.tasksOf(work).length !== before.wanted(work))
     return;
   const says = (pattern: RegExp) => pattern.exec(action.plan.services[work.name]);
-  if (says(/after its current update|waits until its deadline|may not/)) return;
+  if (says(/after its current update|waits until its deadline/)) return;
+  const texts = Object.values(action.plan.services);
+  // Offers decide which of a drain's services gets the last free room.
+  if (texts.some((it) => /may not get that room/.test(it))) return;
   const count = before.wanted(work);
   const old = before.tasksOf(work).filter((it) => !action.machine || it.machine === action.machine);
   const stops = old.filter((it) => it.end < end.at);
@@ -69,7 +72,9 @@ function* surprisesOf(history: History, action: Action, work: Work) {
   );
   const isDone = old.length > 0 && stops.length === old.length && end.lacking(work) === 0;
   const waits = says(/would stall|To make room|no room|quota limit|stopped at the drain deadline/);
-  const round = ROUND_SECONDS + (work.warmUp ?? 0) + (says(/preempts/) ? end.longestNotice() : 0);
+  const { reclaimAfter = 0, minRun = 0 } = says(/policy delays/) ? end.setting("policy") : {};
+  const delay = says(/preempts/) ? end.longestNotice() + Math.max(reclaimAfter, minRun) : 0;
+  const round = ROUND_SECONDS + (work.warmUp ?? 0) + delay;
   const isDue =
     old.length > 0 && end.at > action.at + (old.length + (work.migrates ? 1 : 0)) * round;
   const kept = says(/Replacements start/) ? count : Number(says(/keeping at least (\d+)/)?.[1]);
@@ -85,9 +90,7 @@ function* surprisesOf(history: History, action: Action, work: Work) {
     yield `stopped nothing first ${when}`;
   if (isDone && says(/preempts/) && killed.length === 0) yield `preempted nothing ${when}`;
   // The services of one drain share the room of their victims.
-  const isAnnounced = Object.values(action.plan.services).some((it) =>
-    /preempts|may preempt/.test(it),
-  );
+  const isAnnounced = texts.some((it) => /preempts|may preempt/.test(it));
   // Another service's update may have given the notice before the action.
   const isOthers = before.waiting.some(isService);
   if (!isAnnounced && !isOthers && victims.length > 0) yield `preempted ${victims[0].name} ${when}`;

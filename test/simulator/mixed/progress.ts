@@ -97,7 +97,11 @@ export function* judgeServices(moments: Moments) {
     for (const work of after.works.filter((it) => isService(it) && !isCrashing(it))) {
       if (work.kind === "daemon" || (after.notice(work) && !work.volume)) continue;
       // An earlier fault has put the team above its limit, and then the service's machine reboots.
-      const isOver = (it) => it.at >= at && new Moment(history, it.at - 0.001).allowance(work) < 0;
+      const isOver = ({ machine, ...it }) => {
+        const then = new Moment(history, it.at - 0.001);
+        const isOwn = then.tasksOf(work).some((task) => task.machine === machine);
+        return it.at >= at && isOwn && then.allowance(work) < 0;
+      };
       if (after.all("reboot").some(isOver)) continue;
       const scales = after.all("scale", work).filter((it) => it.at >= since);
       const had = Math.min(
@@ -356,8 +360,8 @@ export function* judgeVictims(moments: Moments) {
     if (near.some((it) => movesTasks(it) || isAsked(it)) || victim.version < last.version(victim))
       continue;
     // A pool without demand runs one instance until its update has succeeded.
-    if (victim.kind === "pool" && new Moment(last.history, victim.end).wanted(victim) === 0)
-      continue;
+    const isTrial = victim.kind === "pool" && victim.version > 0;
+    if (isTrial && new Moment(last.history, victim.end).wanted(victim) === 0) continue;
     // A gang starts again as a whole if a fault has dropped the launch of a member.
     const members = tasks.filter(
       (it) => it.name === victim.name && it.start <= victim.end && victim.start <= it.end,

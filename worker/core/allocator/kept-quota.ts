@@ -58,11 +58,11 @@ export class KeptQuota {
     { frameworkId, id, role }: Client & { readonly id: string },
     kind: string,
     countedFor: (key: string) => Quantities = () => ({}),
-    mayPreempt: (role: string) => boolean = () => false,
+    mayPreempt: (other: Claimant) => boolean = () => false,
   ): number {
     if (!isEmptyQuantities(this.of({ frameworkId, claimId: id, role }).kept)) return 0;
     const ofTeam = this.claims().filter(
-      (it) => topRole(it.role) === topRole(role) && !mayPreempt(it.role),
+      (it) => topRole(it.role) === topRole(role) && !mayPreempt(it),
     );
     const beyondCounted = (it: ClaimQuota): number =>
       unusedOf({ ...it, consumed: countedFor(claimKey(it.frameworkId, it.claimId)) }, kind);

@@ -131,6 +131,8 @@ function claimChanged(turn: Turn, before?: ClaimRow, after?: ClaimRow): void {
   if (after === undefined) return;
   claims.toRecount.add(key);
   claims.toSurvey.add(key);
+  // The review sizes the claim to its fair share, which counts only stored claims.
+  if (after.reclaims && after.count > 1) claims.reviewPreemptionAt(turn.nowMs);
 }
 
 function planChanged(turn: Turn, before?: PlanRow, after?: PlanRow): void {

@@ -2,6 +2,7 @@
 
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import { add, resourcesFor, subtract } from "../../resources/algebra.ts";
+import { isReservedForInstance } from "../../resources/conversion.ts";
 import { isMetered } from "../../resources/quantities.ts";
 import type { Resource, Resources } from "../../resources/resource.ts";
 import { defined } from "../../std/assert.ts";
@@ -85,8 +86,8 @@ function takeFrom(
 }
 
 /**
- * What is not held: the role's volumes, and the free ports if `withPorts`. Other offers that have
- * any are rescinded, unless they are deliveries.
+ * What is not held: the role's volumes, its services' reservations, and the free ports if
+ * `withPorts`. Other offers that have any are rescinded, unless they are deliveries.
  */
 export function extrasOf(
   turn: Turn,
@@ -95,10 +96,14 @@ export function extrasOf(
 ): Resources {
   const { state } = turn;
   const framework = defined(state.tables.framework.get(frameworkId), "a client has a framework");
+  // Offered a volume without the CPUs that are reserved beside it, a service would reserve more.
+  const isOfService = (it: Resource): boolean =>
+    isReservedForInstance(it) &&
+    builtInOfPrincipal(it.reservations.at(-1)?.principal) !== undefined;
   const isExtra = (it: Resource): boolean =>
     it.kind === "SCALAR"
-      ? !isMetered(it) && it.disk?.persistence !== undefined && !it.shared
-      : withPorts;
+      ? !it.shared && (isOfService(it) || (!isMetered(it) && it.disk?.persistence !== undefined))
+      : withPorts || isOfService(it);
   const extrasIn = (resources: Resources): Resources =>
     strip(framework, resourcesFor(resources, role)).filter(isExtra);
   for (const offer of state.index.offersOfAgent(agent.id))

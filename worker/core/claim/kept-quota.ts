@@ -1,6 +1,7 @@
 /** Lets a claim use, on any agent, the quota that is kept for it while its own agent is away. */
 
 import { VOLUME_CLAIM_PREFIX } from "../../protocol/claim-limits.ts";
+import { isReservedForInstance } from "../../resources/conversion.ts";
 import { addQuantities, containsQuantities, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
@@ -10,13 +11,14 @@ import { countedSizeOf } from "../facts/gpus.ts";
 import { noticeOf, outranks } from "../facts/role.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
+import { claimKey } from "../state/tables.ts";
 
 /** What is kept for the claim, and for the subroles of its team that it may preempt. */
 function keptQuotaOf(state: MasterState, claim: ClaimRow): Quantities {
   let sum: Quantities = {};
   const claims = allocationOf(state).keptQuota()?.claims() ?? [];
   for (const it of claims)
-    if (isKeptFor(claim, it) || mayPreemptSibling(state, claim, it.role))
+    if (isKeptFor(claim, it) || mayPreemptSibling(state, claim, it))
       sum = addQuantities(sum, it.kept);
   return sum;
 }
@@ -27,11 +29,16 @@ function isKeptFor(claim: ClaimRow, { frameworkId, claimId, role }: Claimant): b
   return isNamed && frameworkId === claim.frameworkId && role === claim.role;
 }
 
-function mayPreemptSibling(state: MasterState, claim: ClaimRow, role: string): boolean {
+/** A reservation returns with its agent whatever has started, so its quota is never taken. */
+function mayPreemptSibling(state: MasterState, claim: ClaimRow, sibling: Claimant): boolean {
+  const { frameworkId, claimId, role } = sibling;
   return (
     topRole(role) === topRole(claim.role) &&
     noticeOf(state.tables.role, role) !== undefined &&
-    outranks(state, claim.role, role)
+    outranks(state, claim.role, role) &&
+    !state.index
+      .keptOfClaim(claimKey(frameworkId, claimId))
+      .some(({ wanted }) => wanted.some(isReservedForInstance))
   );
 }
 
@@ -40,7 +47,7 @@ function preemptibleQuotaOf(state: MasterState, claim: ClaimRow): Quantities | u
   const claims = allocationOf(state).keptQuota()?.claims() ?? [];
   if (claims.some((it) => isKeptFor(claim, it))) return undefined;
   return claims
-    .filter(({ role }) => mayPreemptSibling(state, claim, role))
+    .filter((it) => mayPreemptSibling(state, claim, it))
     .flatMap((it) => Object.keys(it.kept).map((kind) => ({ [kind]: unusedOf(it, kind) })))
     .reduce(addQuantities, {});
 }
@@ -86,5 +93,5 @@ export function keptFrom(
 ): number {
   const sums = allocationOf(state).keptQuota();
   if (!sums || (creditOf(state, claim) && !preemptibleQuotaOf(state, claim))) return 0;
-  return sums.keptFrom(claim, kind, countedFor, (role) => mayPreemptSibling(state, claim, role));
+  return sums.keptFrom(claim, kind, countedFor, (it) => mayPreemptSibling(state, claim, it));
 }

@@ -41,7 +41,7 @@ interface Fit {
   readonly room: Resources;
   readonly kept: readonly KeptRow[];
   readonly holds: readonly HoldRow[];
-  /** The claim's holds on other agents, without what passes its quota on to `room`. */
+  /** The claim's holds on other agents, less the part whose quota `room` takes over. */
   readonly reduced: readonly HoldRow[];
   /** The part of `room` that its team's quota does not count yet. */
   readonly growth: Resources;

@@ -20,7 +20,7 @@ import { reclaimingOf } from "./queue.ts";
 import { admitsCount } from "./quota.ts";
 import { awaitsLimit, freesOnlyQuota, isChoiceCovered, isCoveredByQuota } from "./quota-victims.ts";
 import { type Proposal, resize } from "./resize.ts";
-import { letsOthersIn, passedBySwap } from "./swap.ts";
+import { letsOthersIn, passedAgentsOf, passedBySwap } from "./swap.ts";
 import { countIn } from "./team-choice.ts";
 
 /**
@@ -33,11 +33,15 @@ export function bestProposal(
   entitlement: Entitlement,
 ): Proposal | undefined {
   const { state } = turn;
+  let isContested = false;
   const passing = (passed: ReadonlySet<string>, propose: () => Proposal | undefined) => {
     if (passed.size === 0) return undefined;
     state.claims.passed = passed;
     const proposal = propose();
-    const isUsable = proposal && !awaitsContest(turn, proposal) && !letsOthersIn(turn, proposal);
+    const agents = proposal ? passedAgentsOf(state, proposal) : [];
+    // Passed claims keep what they have collected, which counts as free while a contest offers it.
+    isContested ||= agents.some(({ id }) => state.index.offersOfAgent(id).some((it) => it.contest));
+    const isUsable = proposal && !letsOthersIn(turn, claim, agents);
     state.claims.passed = new Set();
     return isUsable ? { proposal, passed } : undefined;
   };
@@ -61,20 +65,13 @@ export function bestProposal(
       passing(stuck, () => evictionFor(turn, claim, entitlement)) ??
       passing(swapped, () => evictionFor(turn, claim, entitlement, topRole(claim.role))) ??
       best;
+  if (isContested) {
+    state.claims.reviewPreemptionAt(turn.nowMs + REVIEW_INTERVAL_MS);
+    return undefined;
+  }
   state.claims.passed = best.passed;
   const isEmpty = best.proposal === undefined || countIn(best.proposal.choice) === 0;
   return (isEmpty && reclaimingElsewhere(turn, claim)) || best.proposal;
-}
-
-/**
- * Passed claims keep what they have collected. During a contest that room is in an offer, so the
- * proposal has counted it as free.
- */
-function awaitsContest({ state, nowMs }: Turn, { choice }: Proposal): boolean {
-  const offers = [...choice.places.keys()].flatMap((id) => state.index.offersOfAgent(id));
-  const isOpen = choice.victims.length > 0 && offers.some(({ contest }) => contest);
-  if (isOpen) state.claims.reviewPreemptionAt(nowMs + REVIEW_INTERVAL_MS);
-  return isOpen;
 }
 
 function gainOf(proposal: Proposal | undefined): number {

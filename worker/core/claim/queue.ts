@@ -19,7 +19,7 @@ import { hasBegun, isOwed, personOf, unitOf } from "../facts/claim.ts";
 import { wantsGpus } from "../facts/gpus.ts";
 import { noticeOf, outranks, partingDepth, prioritiesOf } from "../facts/role.ts";
 import { isOrdinary } from "../offer/offer.ts";
-import { fitsFairShare, type Reclaim, reclaimOf } from "../share/reclaim.ts";
+import { instancesInFairShare, type Reclaim, reclaimOf } from "../share/reclaim.ts";
 import type { ClaimObstacle, ClaimRow, PlanRow } from "../state/claim-rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
@@ -50,7 +50,7 @@ interface Entry {
   readonly reclaimsAt: number;
   /**
    * It is reclaiming tasks, perhaps a sibling's, so a team that reclaims must find other victims.
-   * Or it replaces a service's instances within the fair share, even if nothing is preemptible.
+   * Or a service needs new room within its fair share, even if nothing is preemptible.
    */
   readonly isOwedShare: boolean;
   /** Tasks are being stopped for it, or have been. */
@@ -155,7 +155,8 @@ export function queueOf(state: MasterState, preemptor?: string): readonly ClaimR
       priorities: prioritiesOf(state, claim.role),
       reclaimsAt: urgent.length > 0 ? Infinity : reclaimsAt,
       isOwedShare:
-        (reclaim !== undefined && isOwed(state, keyOf.claim(claim))) || isReplacement(state, claim),
+        (reclaim !== undefined && isOwed(state, keyOf.claim(claim))) ||
+        (!isAtBack && hasRightToNewRoom(state, claim)),
       hasPreempted: owed.includes(claim) || reclaimed.get(claim) !== undefined,
       isGpuFirst: Number(isFirst),
       position: isAtBack ? LAST : position,
@@ -459,9 +460,11 @@ export function reclaimingOf(state: MasterState, claim: ClaimRow): Reclaim | und
   return count <= reclaim.instances ? reclaim : undefined;
 }
 
-/** Whether a service needs new room for what it had, and an instance fits into its fair share. */
-function isReplacement(state: MasterState, claim: ClaimRow): boolean {
-  return claim.reclaims === true && fitsFairShare(state, claim);
+/** Whether the claim is for a replacement, a canary or a one-off task, within the fair share. */
+function hasRightToNewRoom(state: MasterState, claim: ClaimRow): boolean {
+  if (!claim.reclaims) return false;
+  const count = claim.count - (state.tables.plan.get(keyOf.claim(claim))?.served ?? 0);
+  return Math.max(1, count) <= instancesInFairShare(state, claim);
 }
 
 /** Ends the claim's precedence, and lets it lose every tie. */

@@ -6,6 +6,7 @@ import { allocationOf } from "../allocator/allocation.ts";
 import { noticeOf } from "../facts/role.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
+import { keyOf } from "../state/tables.ts";
 
 /** False if the claim needs a reservation, which a lent guarantee forbids whatever it stops. */
 export function canReserve(state: MasterState, claim: ClaimRow): boolean {
@@ -14,14 +15,18 @@ export function canReserve(state: MasterState, claim: ClaimRow): boolean {
   const lent = [...(quota?.names() ?? [])]
     .filter((team) => quota?.lendsTo(team, claim.role))
     .flatMap((team) => Object.keys(state.tables.role.get(team)?.quota?.guarantees ?? {}));
+  const team = topRole(claim.role);
+  const count = claim.count - (state.tables.plan.get(keyOf.claim(claim))?.served ?? 0);
   return Object.entries(claim.resources).every(
-    ([kind, each]) =>
-      !lent.includes(kind) || each <= beyondGuarantees(state, topRole(claim.role), kind),
+    ([kind, each]) => !lent.includes(kind) || count * each <= reservableBy(state, team, kind),
   );
 }
 
-/** What the other teams' guarantees leave, once all preemptible and spare work has ended. */
-function beyondGuarantees(state: MasterState, own: string, kind: string): number {
+/**
+ * The team's own guarantee, or what the others' guarantees leave, once all preemptible and spare
+ * work has ended.
+ */
+function reservableBy(state: MasterState, own: string, kind: string): number {
   const { allocation, claims, tables } = state;
   const use = allocationOf(state).roleUse();
   const staying = new Map<string, number>();
@@ -38,5 +43,6 @@ function beyondGuarantees(state: MasterState, own: string, kind: string): number
     const guarantees = team === own ? {} : (tables.role.get(team)?.quota?.guarantees ?? {});
     left -= Math.max((staying.get(team) ?? 0) - spare, quantityOf(guarantees, kind));
   }
-  return left;
+  const guarantee = quantityOf(tables.role.get(own)?.quota?.guarantees ?? {}, kind);
+  return Math.max(left, guarantee - (staying.get(own) ?? 0));
 }

@@ -7,6 +7,7 @@
 import { topRole } from "../../resources/roles.ts";
 import { unitOf } from "../facts/claim.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
+import type { AgentRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
@@ -15,7 +16,7 @@ import { countOf, Fitter } from "./openings.ts";
 import { keepPrecedence } from "./precedence.ts";
 import { queueOf } from "./queue.ts";
 import type { Proposal } from "./resize.ts";
-import { holdersOf } from "./slots.ts";
+import { HOLDING_MAX, holdersOf } from "./slots.ts";
 
 /** The keys of the holders that `pass` would put behind the claim. */
 export function passedBySwap(state: MasterState, claim: ClaimRow): ReadonlySet<string> {
@@ -45,19 +46,32 @@ export function passedAmong(
   return new Set(earlier.filter((it) => queue.indexOf(it) > queue.indexOf(key)));
 }
 
+/** The agents on which a proposal with victims meets the holds of `claims.passed`. */
+export function passedAgentsOf(
+  { claims, index, tables }: MasterState,
+  { choice }: Proposal,
+): readonly AgentRow[] {
+  const holds =
+    choice.victims.length > 0 ? [...claims.passed].flatMap((it) => index.holdsOfClaim(it)) : [];
+  const ids = new Set(holds.map(({ agentId }) => agentId).filter((id) => choice.places.has(id)));
+  return [...ids].flatMap((id) => tables.agent.get(id) ?? []);
+}
+
 /**
- * Whether the victims' room would go to a claim that has no plan only because of the passed holds,
- * and that the proposal's claim cannot pass. Call it while `claims.passed` is set.
+ * Whether the room on `agents` would go to a claim that has no plan only because of the passed
+ * holds, and that `claim` cannot pass. Call it while `claims.passed` is set.
  */
-export function letsOthersIn({ state, nowMs }: Turn, { claim, choice }: Proposal): boolean {
-  const { claims, index, tables } = state;
+export function letsOthersIn(
+  { state, nowMs }: Turn,
+  claim: ClaimRow,
+  agents: readonly AgentRow[],
+): boolean {
+  const { claims, tables } = state;
   const key = keyOf.claim(claim);
-  const agents = [...claims.passed]
-    .flatMap((it) => (choice.victims.length > 0 ? index.holdsOfClaim(it) : []))
-    .flatMap(({ agentId }) => (choice.places.has(agentId) && tables.agent.get(agentId)) || []);
   const waiting = [...claims.ranks.keys()]
     .slice(0, agents.length > 0 ? claims.ranks.get(key) : 0)
-    .filter((it) => tables.plan.get(it)?.obstacle?.type === "NO_ROOM");
+    .filter((it) => tables.plan.get(it)?.obstacle?.type === "NO_ROOM")
+    .slice(0, HOLDING_MAX);
   const behind = waiting.length > 0 ? passedAmong(state, key, waiting) : new Set();
   return waiting.some((it) => {
     const other = behind.has(it) ? undefined : tables.claim.get(it);

@@ -11,7 +11,7 @@ import { topRole } from "../../resources/roles.ts";
 import { least } from "../../std/least.ts";
 import { askedOf, mostOf, unitOf } from "../facts/claim.ts";
 import { holdsResources } from "../facts/task.ts";
-import { reclaimOf } from "../share/reclaim.ts";
+import { instancesInFairShare, reclaimOf } from "../share/reclaim.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -51,7 +51,9 @@ export function sized<Claim extends Sizable>(
   const bound =
     claim.together || held
       ? held && boundOf(state, claim, victims)
-      : (guaranteedCountOf(state, claim) ?? reclaimOf(state, claim)?.instances);
+      : (guaranteedCountOf(state, claim) ??
+        reclaimOf(state, claim)?.instances ??
+        newRoomCountOf(state, claim));
   const lends = !claim.together && state.tables.role.get(topRole(claim.role))?.lends;
   if (!lends && (bound ?? held ?? claim.asked) === undefined) return claim;
   const [asked, unit] = [askedOf(claim), unitOf(claim)];
@@ -70,6 +72,13 @@ function boundOf(
   if (grounds.has("PRIORITY")) return undefined;
   if (grounds.has("SHARE")) return reclaimOf(state, { ...claim, count: unitOf(claim) })?.instances;
   return grounds.has("GUARANTEE") ? guaranteedCountOf(state, claim) : undefined;
+}
+
+/** A service's new room passes other claims only as far as it fits into the fair share. */
+function newRoomCountOf(state: MasterState, claim: Sizable): number | undefined {
+  const { count } = askedOf(claim);
+  const part = claim.reclaims && count > 1 ? instancesInFairShare(state, claim) : 0;
+  return part > 0 && part < count ? part : undefined;
 }
 
 function guaranteedCountOf(

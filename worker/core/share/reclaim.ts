@@ -111,7 +111,11 @@ function chosenDepthOf(state: MasterState, { frameworkId, id }: Claiming): numbe
 
 /** Whether an instance fits into the role's fair share, even if no task could be reclaimed. */
 export function fitsFairShare(state: MasterState, claim: Claiming): boolean {
-  return new Reclaim(state, claim, 0).instances >= (claim.together ? claim.count : 1);
+  return instancesInFairShare(state, claim) >= (claim.together ? claim.count : 1);
+}
+
+export function instancesInFairShare(state: MasterState, claim: Claiming): number {
+  return new Reclaim(state, claim, 0).instances;
 }
 
 export class Reclaim {

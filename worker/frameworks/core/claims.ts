@@ -246,7 +246,7 @@ export class Claims {
       const most = together ? CLAIMS_WITH_GANGS : CLAIMS_PER_ROLE;
       if (sizes.size - (kept.get(needs.role) ?? 0) >= most && !this.has(id)) continue;
       const shape = shapeOf(needs);
-      const size = `${together && each.count} ${each.perAgent} ${each.agents} ${shape}`;
+      const size = `${together && each.count} ${each.perAgent} ${each.agents} ${each.reserves} ${shape}`;
       const stalledMs = Math.max(sinceMs, this.#launchedMs.get(shape) ?? 0);
       const entry: Size = sizes.get(size) ?? {
         first: each,

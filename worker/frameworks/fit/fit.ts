@@ -175,6 +175,12 @@ export class FitCheck {
     return this.#capacity(free, { needs, instances, ...wish });
   }
 
+  /** Whether claims hold room on these agents, which counts as free here, and no fleet adds more. */
+  meetsHolds(sites: readonly { readonly agentId: string }[]): boolean {
+    const holds = sites.flatMap(({ agentId }) => this.#active.get(agentId)?.machine.holds ?? []);
+    return this.fleetRoom.fleets.length === 0 && holds.some(({ kept }) => !kept);
+  }
+
   /** Whether the instances fit if each may borrow one of the amounts of CPUs on its agent. */
   fitsWithLoans(
     needs: Needs,
@@ -187,6 +193,16 @@ export class FitCheck {
       return withRoom(machine, plus(free, { cpus: largest.reduce((a, b) => a + b, 0) }));
     });
     return loans.size > 0 && this.#capacity(agents, { needs, instances }).sentence === undefined;
+  }
+
+  /** Whether one instance fits on each active agent of `loans`, with its largest amount of CPUs. */
+  fitsEachLoan(needs: Needs, loans: ReadonlyMap<string, readonly number[]>): boolean {
+    return [...loans].every(([id, amounts]) => {
+      const agent = this.#active.get(id);
+      if (agent === undefined) return true;
+      const room = withRoom(agent.machine, plus(agent.free, { cpus: Math.max(...amounts) }));
+      return this.#capacity([room], { needs, instances: 1 }).sites.length > 0;
+    });
   }
 
   /** How many of the instances these machines would take beside `peers`, with nothing else. */

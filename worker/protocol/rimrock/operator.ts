@@ -312,6 +312,7 @@ export interface WhatIfRoom {
   readonly agents?: readonly string[];
   readonly victim_count: number;
   readonly notice_seconds: number;
+  readonly wait_seconds?: number;
 }
 
 /** `rimrock.operator.WhatIfRole` */

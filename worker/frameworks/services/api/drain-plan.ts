@@ -19,7 +19,7 @@ import type { InstanceRow } from "../core/rows.ts";
 import { agentOf, findService, rowsOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import { amountsOf, hasFixedPort } from "../fit/fit.ts";
-import { type Demand, forecast, type Room } from "../fit/forecast.ts";
+import { type Demand, delayOf, forecast, type Preemption, type Room } from "../fit/forecast.ts";
 import { AGENT_ADVICE, preemptionText, roomAdvice } from "../fit/room-advice.ts";
 import { needsOf } from "../model/needs.ts";
 import { type Asking, texts } from "./asking.ts";
@@ -43,8 +43,9 @@ interface Move {
   readonly meetsHolds: boolean;
   /** A message, if its role has no quota for a replacement. */
   readonly quota: string | undefined;
-  /** Set if it preempts. */
-  readonly noticeMs?: number | undefined;
+  readonly preemption?: Preemption | undefined;
+  /** Another service of the drain may get its room, or its team's fair share, first. */
+  readonly hasRival?: boolean;
 }
 
 interface Split {
@@ -70,7 +71,7 @@ export async function drainPlan(asking: Asking<"GET /services/drain-plan">): Pro
       .sort((a, b) => shareOf(check, a) - shareOf(check, b))
       .flatMap((it) => planOf(planning, it) ?? [])
       .sort((a, b) => (a.id < b.id ? -1 : 1));
-    return { services: services.map((it) => withNotice(it, moves.get(it.id)?.noticeMs)) };
+    return { services: services.map((it) => withForecast(it, moves.get(it.id))) };
   };
   const withoutPreemption = plan();
   if (![...moves.values()].some((it) => isShort(it) || it.meetsHolds)) return withoutPreemption;
@@ -78,12 +79,17 @@ export async function drainPlan(asking: Asking<"GET /services/drain-plan">): Pro
   const ordered = [...moves].sort(([, a], [, b]) => Number(isShort(a)) - Number(isShort(b)));
   const demands = new Map(ordered.map(([id, it]) => [id, withSpread(check, it)]));
   const rooms = await forecast(visit, [...demands.values()]);
+  const lackingFree = lackingIn(moves);
   for (const [id, move] of moves) {
     const room = rooms.get(demands.get(id));
-    // The forecast knows no fleets, and its last room may be cut short if others are missing.
-    const isExact = rooms.size === moves.size && check.fleetRoom.fleets.length === 0;
-    if (room && (isShort(move) || (move.meetsHolds && isExact)))
+    // The forecast's last room may be cut short if others are missing.
+    if (room && (isShort(move) || (move.meetsHolds && rooms.size === moves.size)))
       moves.set(id, withRoom(check, move, room));
+  }
+  const lacking = lackingIn(moves);
+  for (const [id, move] of moves) {
+    const rivals = move.preemption?.isShared === false ? lacking : [...lacking, ...lackingFree];
+    moves.set(id, { ...move, hasRival: rivals.some((other) => other !== id) });
   }
   return plan();
 }
@@ -91,6 +97,11 @@ export async function drainPlan(asking: Asking<"GET /services/drain-plan">): Pro
 function shareOf({ survey }: FitCheck, { definition }: Replicas): number {
   const team = topRole(definition.spec.role);
   return survey.roles.find(({ name }) => name === team)?.rimrock.share ?? 0;
+}
+
+/** The services that have quota, but too little room. */
+function lackingIn(moves: ReadonlyMap<string, Move>): readonly string[] {
+  return [...moves].flatMap(([id, it]) => (isShort(it) && it.quota === undefined ? id : []));
 }
 
 function isShort({ demand, placed, quota }: Move): boolean {
@@ -106,19 +117,27 @@ function withSpread(check: FitCheck, { demand, peers }: Move): Demand {
   return { ...demand, avoided: [...avoided, ...crowded.map(({ id }) => id)] };
 }
 
-function withRoom(check: FitCheck, move: Move, { agents, noticeMs }: Room): Move {
+function withRoom(check: FitCheck, move: Move, { agents, preemption }: Room): Move {
   const { demand, peers } = move;
   const machines = check.survey.machines.filter(({ id }) => agents.includes(id));
   const wish = { needs: demand.needs, instances: agents.length, peers };
   const placed = check.countOnEmpty(machines, wish);
-  if (placed > 0) return { ...move, placed, noticeMs, quota: undefined };
+  if (placed > 0) return { ...move, placed, preemption, quota: undefined };
   return isShort(move) ? move : { ...move, placed };
 }
 
-function withNotice(service: DrainedService, noticeMs: number | undefined): DrainedService {
-  if (noticeMs === undefined) return service;
-  const message = `${preemptionText(noticeMs)} ${service.message}`;
-  return { ...service, message, notice_seconds: noticeMs / 1_000 };
+function withForecast(service: DrainedService, move: Move | undefined): DrainedService {
+  const { preemption, hasRival } = move ?? {};
+  const before = preemption ? `${preemptionText(preemption)} ` : "";
+  const after =
+    hasRival && move && !isShort(move)
+      ? " The service may not get that room, because others of this drain need room too."
+      : "";
+  return {
+    ...service,
+    message: before + service.message + after,
+    ...(preemption && { notice_seconds: delayOf(preemption) / 1_000 }),
+  };
 }
 
 function planOf(planning: Planning, replicas: Replicas): DrainedService | undefined {
@@ -245,9 +264,5 @@ function moveOf(
   for (const { agentId } of quota ? [] : sites) check.allocate(agentId, amountsOf(spec, 1));
   const avoided = [...excluded].flatMap((id) => id ?? []);
   const demand = { needs, count: here.length, reclaims: true, avoided, replaces: here, stopsFirst };
-  const used = new Set(sites.map(({ agentId }) => agentId));
-  const meetsHolds = check.survey.machines.some(
-    ({ id, holds }) => used.has(id) && holds?.some(({ kept }) => !kept),
-  );
-  return { demand, peers, placed: sites.length, meetsHolds, quota };
+  return { demand, peers, placed: sites.length, meetsHolds: check.meetsHolds(sites), quota };
 }

@@ -24,7 +24,7 @@ import { KnownSecrets } from "../../fit/secrets.ts";
 import { keptOn, times } from "../../fit/survey.ts";
 import { allowedMsOf } from "../core/deploying/allowed-time.ts";
 import { homeOf, jointNeeds, type Member } from "../core/facts/home.ts";
-import { staysInPlace } from "../core/rows/bounds.ts";
+import { reserves, staysInPlace } from "../core/rows/bounds.ts";
 import { definitionOf, instancesOfService } from "../core/selectors.ts";
 import type { ServicesKinds, State } from "../core/state.ts";
 import { allSecretsOf } from "../model/backup.ts";
@@ -32,7 +32,7 @@ import { needsOf } from "../model/needs.ts";
 import { leastInstancesOf } from "../model/pool.ts";
 import { isInProject } from "../model/project.ts";
 import { whenFullOf } from "../model/when-full.ts";
-import { type Demand, forecast, type Room } from "./forecast.ts";
+import { type Demand, delayOf, forecast, type Preemption, type Room } from "./forecast.ts";
 import { noRoomToGrow } from "./growth.ts";
 import {
   launchedOf,
@@ -203,6 +203,7 @@ function lackOf(state: State, check: FitCheck, wish: Wish, checked: Needs): Lack
     count,
     agents: homeId ? [homeId] : undefined,
     reclaims: added <= 0 && whenFullOf(spec) !== "wait",
+    reserves: reserves(spec),
     replaces: misfit ? replaces : [],
     stopsFirst: !startsBeforeStopping(wish, launched),
   };
@@ -215,28 +216,28 @@ async function withForecast(
   check: FitCheck,
   fit: Draft,
 ): Promise<Fit> {
-  const demands = fit.lacks.flatMap(({ start, surge, demand }) => [surge, start?.demand, demand]);
-  const rooms = await forecast(
-    visit,
-    demands.flatMap((it) => it ?? []),
-  );
+  const demands = fit.lacks.flatMap(({ start, demand }) => [start?.demand ?? [], demand ?? []]);
+  // The surges come last, because a large change gets no forecast for its last demands.
+  const surges = fit.lacks.flatMap(({ surge }) => surge ?? []);
+  const rooms = await forecast(visit, [...demands.flat(), ...surges]);
   const [misfits, ways] = [new Map(fit.misfits), new Map<string, Way>()];
   const warnings = new Map(fit.warnings);
   for (const lack of fit.lacks) {
     const [{ id }, allowedMs] = [lack.wish.spec, allowedMsOf(visit.state(), lack.wish.spec)];
-    const { way, demand } = lack.start ?? {};
-    const noticeMs = noticeIn(rooms, demand) ?? Infinity;
+    const start = passesHolds(rooms, lack.start) ? undefined : lack.start;
+    const { way, demand } = start ?? {};
+    const { noticeMs = Infinity, waitMs = 0 } = preemptionIn(rooms, demand) ?? {};
     // As in `hearPreemption`.
-    const makesRoom = way && way.type !== "STALLS" && noticeMs > allowedMs / 2;
+    const makesRoom = way && way.type !== "STALLS" && (waitMs > 0 || noticeMs > allowedMs / 2);
     if (makesRoom) ways.set(id, way);
     const misfit = misfitOf(
       check,
-      makesRoom ? { ...lack, start: undefined } : lack,
+      { ...lack, start: makesRoom ? undefined : start },
       rooms,
       allowedMs,
     );
     if (misfit) misfits.set(id, misfit);
-    if (!misfit?.preempts && rooms.get(lack.surge)?.noticeMs !== undefined)
+    if (!misfit?.preempts && rooms.get(lack.surge)?.preemption)
       warnings.set(id, [...(warnings.get(id) ?? []), SURGE_TEXT]);
   }
   return { ...fit, misfits, ways, warnings };
@@ -245,9 +246,16 @@ async function withForecast(
 type Rooms = ReadonlyMap<Demand | undefined, Room>;
 
 /** Undefined unless preemption makes room for all instances. */
-function noticeIn(rooms: Rooms, demand: Demand | undefined): number | undefined {
+function preemptionIn(rooms: Rooms, demand: Demand | undefined): Preemption | undefined {
   const room = rooms.get(demand);
-  return room?.agents.length === demand?.count ? room?.noticeMs : undefined;
+  return room?.agents.length === demand?.count ? room?.preemption : undefined;
+}
+
+/** Whether the rollout gets the free room, although other work holds some of that. */
+function passesHolds(rooms: Rooms, start: Start | undefined): boolean {
+  if (!start?.meetsHolds) return false;
+  const room = rooms.get(start.demand);
+  return room === undefined || (room.agents.length === start.demand.count && !room.preemption);
 }
 
 function misfitOf(
@@ -260,13 +268,12 @@ function misfitOf(
   const { spec } = wish;
   const demand = misfit ? lack.demand : start?.demand;
   if (demand === undefined || misfit?.preempts) return misfit;
-  const noticeMs = noticeIn(rooms, demand);
-  if (noticeMs !== undefined && noticeMs < (allowedMs || Infinity))
-    return { impossible: false, preempts: true, why: preemptionText(noticeMs) };
-  const advice =
-    noticeMs === undefined
-      ? roomAdvice(survey.roles, { role: spec.role, reclaims: demand.reclaims })
-      : longNoticeText(noticeMs);
+  const preemption = preemptionIn(rooms, demand);
+  if (preemption && delayOf(preemption) < (allowedMs || Infinity))
+    return { impossible: false, preempts: true, why: preemptionText(preemption) };
+  const advice = preemption
+    ? longNoticeText(preemption)
+    : roomAdvice(survey.roles, { role: spec.role, reclaims: demand.reclaims });
   if (misfit)
     return wish.restarts && !lack.isQuota ? { ...misfit, why: `${misfit.why} ${advice}` } : misfit;
   const remedy = (start?.way.type === "STALLS" && start.way.remedy) || advice;

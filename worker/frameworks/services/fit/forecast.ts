@@ -14,6 +14,7 @@ export interface Demand {
   readonly count: number;
   /** As in `Pending`. */
   readonly reclaims: boolean;
+  readonly reserves?: boolean;
   readonly agents?: readonly string[] | undefined;
   readonly avoided?: readonly string[];
   /** One of these stops after each new instance has started, or with `stopsFirst`, before. */
@@ -26,8 +27,22 @@ export interface Demand {
 export interface Room {
   /** An agent's id for each instance that would start. */
   readonly agents: readonly string[];
-  /** The longest notice of the victims. Undefined if nothing is preempted. */
-  readonly noticeMs: number | undefined;
+  /** Undefined if the room is free. */
+  readonly preemption: Preemption | undefined;
+}
+
+export interface Preemption {
+  /** The longest notice of the victims. */
+  readonly noticeMs: number;
+  /** The longest that the policy's options for reclaiming delay the notice. */
+  readonly waitMs: number;
+  /** All victims are those of other demands. */
+  readonly isShared: boolean;
+}
+
+/** Until the last victim has ended. */
+export function delayOf({ waitMs, noticeMs }: Preemption): number {
+  return waitMs + noticeMs;
 }
 
 /** The demands compete in order. Empty if nothing is preemptible or held, or the master cannot say. */
@@ -53,9 +68,12 @@ export async function forecast(
   try {
     const question = { services: asked.map(({ service }) => service) };
     const { services = [] } = await context.operator.allocation.whatIf(question);
-    for (const [at, { agents = [], victim_count, notice_seconds }] of services.entries()) {
-      const noticeMs = victim_count > 0 ? notice_seconds * 1_000 : undefined;
-      rooms.set(asked[at]?.demand, { agents, noticeMs });
+    for (const [at, room] of services.entries()) {
+      const { agents = [], victim_count, notice_seconds, wait_seconds = 0 } = room;
+      const [noticeMs, waitMs] = [notice_seconds * 1_000, wait_seconds * 1_000];
+      const isFree = victim_count === 0 && noticeMs === 0;
+      const preemption = isFree ? undefined : { noticeMs, waitMs, isShared: victim_count === 0 };
+      rooms.set(asked[at]?.demand, { agents, preemption });
     }
   } catch (error) {
     // An older master rejects the question, and so does a very large cluster.

@@ -47,6 +47,8 @@ export type Way =
 export interface Start {
   readonly way: Way;
   readonly demand: Demand;
+  /** Enough is free, so `way` applies only if the master leaves that room to other work's holds. */
+  readonly meetsHolds: boolean;
 }
 
 export function launchedOf(state: State, id: string): readonly InstanceRow[] {
@@ -97,19 +99,20 @@ export function startOf(
   const stops = mayStop ? (old.some(isServing) ? spare : old.length) : 0;
   // With room for fewer than a quarter, an update still stops instances to keep its pace.
   const count = canaries || (stops > 0 ? Math.max(1, quarterOf(all) - surplus) : 1);
-  const homeId = homeOf(state, spec)?.agentId;
-  const isFixed = needs.parts.some(({ ports }) => ports?.some(Boolean));
-  const excluded = new Set([
-    ...(isFixed ? launched.map(({ site }) => site?.agentId) : []),
-    ...(homeId ? check.survey.machines.map(({ id }) => id).filter((id) => id !== homeId) : []),
-  ]);
+  const excluded = excludedOf(state, check, spec, needs);
   const quota = check.quota.shortage(spec.role, times(scalarsOf(spec), count));
-  if (!quota && !check.placeWithFleets(needs, count, { excluded }).sentence) return undefined;
+  const free = quota ? undefined : check.placeWithFleets(needs, count, { excluded });
+  const fits = free !== undefined && !free.sentence;
+  if (fits && !check.meetsHolds(free.sites)) return undefined;
   const lending = lenders?.flatMap((id) => launchedOf(state, id)) ?? old;
   const loans =
     makesRoom && !quota && stopsInTime(spec) ? loansOf(state, spec, lending) : new Map();
   const suits = (it: Machine): boolean => !excluded.has(it.id) && check.matches(it, needs);
-  const way: Way = check.fitsWithLoans(needs, count, { excluded, loans })
+  // An old instance whose agent has no memory to spare cannot lend, and so blocks the update.
+  const borrows =
+    check.fitsWithLoans(needs, count, { excluded, loans }) &&
+    (lenders !== undefined || check.fitsEachLoan(needs, loans));
+  const way: Way = borrows
     ? { type: "BORROWS" }
     : stops > 0
       ? { type: "STOPS_FIRST", count: stops, kept: launched.length - surplus - stops }
@@ -120,8 +123,12 @@ export function startOf(
             remedy: quota ?? (check.survey.machines.some(suits) ? undefined : AGENT_ADVICE),
           };
   const reclaims = way.type === "STALLS" && (makesRoom || canaries > 0 || lenders !== undefined);
-  const agents = homeId ? [homeId] : undefined;
-  return { way, demand: { needs, count, reclaims, agents, isBrief: canaries === 0 } };
+  const agents = homeAgentsOf(state, spec);
+  return {
+    way,
+    demand: { needs, count, reclaims, agents, isBrief: canaries === 0 },
+    meetsHolds: fits,
+  };
 }
 
 /** All new instances that a rollout starts at once, if they do not fit beside the old ones. */
@@ -136,11 +143,33 @@ export function surgeOf(
   const all = countOf(spec, launched);
   const { maxCapacity } = rollingBounds(spec, { count: all, isRollBack });
   const count = Math.min(all, maxCapacity - launched);
-  if (count <= 0 || launched > all || outdatedOf(state, wish).length === 0) return undefined;
+  if (count <= 1 || launched > all || outdatedOf(state, wish).length === 0) return undefined;
   const lack =
     check.quota.shortage(spec.role, times(scalarsOf(spec), count)) ??
-    check.placeWithFleets(needs, count).sentence;
-  return lack ? { needs, count, reclaims: false, isBrief: true } : undefined;
+    check.placeWithFleets(needs, count, { excluded: excludedOf(state, check, spec, needs) })
+      .sentence;
+  const agents = homeAgentsOf(state, spec);
+  return lack ? { needs, count, agents, reclaims: false, isBrief: true } : undefined;
+}
+
+function homeAgentsOf(state: State, spec: RunSpec): readonly string[] | undefined {
+  const id = homeOf(state, spec)?.agentId;
+  return id ? [id] : undefined;
+}
+
+/** The agents on which no new instance can start beside the old ones. */
+function excludedOf(
+  state: State,
+  { survey }: FitCheck,
+  spec: RunSpec,
+  needs: Needs,
+): ReadonlySet<string | undefined> {
+  const home = homeAgentsOf(state, spec);
+  const isFixed = needs.parts.some(({ ports }) => ports?.some(Boolean));
+  return new Set([
+    ...(isFixed ? launchedOf(state, spec.id).map(({ site }) => site?.agentId) : []),
+    ...(home ? survey.machines.map(({ id }) => id).filter((id) => !home.includes(id)) : []),
+  ]);
 }
 
 /** By agent, the CPUs of each instance that can lend them. */

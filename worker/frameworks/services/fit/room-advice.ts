@@ -5,13 +5,13 @@ import { instancesOf, type RunSpec } from "../../../protocol/services/run-spec.t
 import { topRole } from "../../../resources/roles.ts";
 import { formatCount, formatSpan } from "../../../std/readable.ts";
 import { BORROW_AFTER_MS, STOP_FIRST_AFTER_MS } from "../model/when-full.ts";
+import type { Preemption } from "./forecast.ts";
 
 /** For instances that would not fit even if all other work were preempted. */
 export const AGENT_ADVICE = "To make room, add an agent that the service can use.";
 
 export const SURGE_TEXT =
-  "To start all new instances at once, the update may preempt tasks of preemptible roles. " +
-  "To start fewer at a time, lower 'upgradeStrategy.maximumOverCapacity'.";
+  "To start all new instances at once, the update may preempt tasks of preemptible roles.";
 
 /** `roles` are those that the caller sees. With `reclaims`, the work may take its fair share. */
 export function roomAdvice(
@@ -35,13 +35,17 @@ export function roomAdvice(
   );
 }
 
-export function preemptionText(noticeMs: number): string {
+export function preemptionText({ noticeMs, waitMs }: Preemption): string {
   const notice = noticeMs > 0 ? `, after a notice of ${formatSpan(noticeMs)}` : "";
-  return `Too little room is free, so the service preempts tasks of preemptible roles${notice}.`;
+  return `Too little room is free, so the service preempts tasks of preemptible roles${notice}.${waitText(waitMs)}`;
 }
 
-export function longNoticeText(noticeMs: number): string {
-  return `The tasks that it may preempt have a notice of ${formatSpan(noticeMs)}. To wait for them, set rimrock.deadlineSeconds well above that.`;
+export function longNoticeText({ noticeMs, waitMs }: Preemption): string {
+  return `The tasks that it may preempt have a notice of ${formatSpan(noticeMs)}.${waitText(waitMs)} To wait for them, set rimrock.deadlineSeconds well above that.`;
+}
+
+function waitText(waitMs: number): string {
+  return waitMs > 0 ? ` The policy delays that by up to ${formatSpan(waitMs)}.` : "";
 }
 
 /** A sentence of a plan's summary, without its period. */

@@ -11,8 +11,9 @@ import { prng } from "../../../../std/prng.ts";
 import { Entitlement, type Members, membersOf } from "../../../claim/candidates.ts";
 import { choose } from "../../../claim/choice.ts";
 import { bestOf, Fitter } from "../../../claim/openings.ts";
-import { QUEUE_WORK, queueOf } from "../../../claim/queue.ts";
+import { QUEUE_WORK, queueOf, readPositions } from "../../../claim/queue.ts";
 import { isChoiceCovered } from "../../../claim/quota-victims.ts";
+import { canReserve } from "../../../claim/reserving.ts";
 import { openingsBy } from "../../../claim/resize.ts";
 import { countIn } from "../../../claim/team-choice.ts";
 import { isOwed } from "../../../facts/claim.ts";
@@ -39,8 +40,11 @@ interface Progress {
   readonly old: TaskRow[];
   readonly agents: string[];
   readonly avoidedAgents: string[];
-  /** The choices that have freed its room, for it or for an earlier wish. */
-  readonly choices: Set<Chosen>;
+  readonly choices: Chosen[];
+  /** The choices of other wishes that have freed some of its room. */
+  readonly shared: Set<Chosen>;
+  /** How long the policy delays some of its preemptions. */
+  waitMs: number;
 }
 
 type Chosen = NonNullable<ReturnType<typeof choose>>;
@@ -55,30 +59,43 @@ export function forecast(
   const services = framework.rows().find((it) => builtInOfPrincipal(it.principal) === "services");
   const isPreemptible = role.rows().some(({ noticeMs }) => noticeMs !== undefined);
   if (!services || (!isPreemptible && hold.size === 0)) return [];
+  const roles = new Set(wishes.map((it) => it.claim.role));
   const turn = { state, nowMs, random: prng(1), principal: {}, effects: [] };
   state.claims.work = WORK_MOST;
+  // A client that suppresses offers has no place in the policy's order.
+  const suppressedRoles = services.suppressedRoles.filter((it) => !roles.has(it));
+  framework.put({ ...services, suppressedRoles });
   const all = wishes.map((wish) => ({ wish, progress: progressOf(turn, services.id, wish) }));
   const lasting = all.flatMap(({ wish, progress }) => (wish.is_temporary ? [] : progress));
   // Only a stored claim counts toward its role's fair share, and so lowers those of the others.
   for (const it of lasting) claim.put(it.claim);
+  readPositions(state);
   const reached: Progress[] = [];
   for (const { wish, progress } of all) {
     if (state.claims.work <= 0) break;
     const mark = state.changes.length;
     if (wish.stops_first) stopOld(state, progress, 1);
     advance(turn, progress, lasting);
+    advanceLater(turn, progress, lasting);
     if (wish.is_temporary) undoFrom(state, mark);
     reached.push(progress);
   }
   // A wish that may preempt nothing still gets what later ones leave of their victims' room.
   if (lasting.length > 1) for (const it of lasting) advance(turn, it, lasting);
   undoFrom(state, 0);
-  return reached.map(({ agents, choices }) => {
-    const victims = [...choices].flatMap((it) => it.victims);
-    const notices = new Set(victims.map((it) => noticeOf(role, it.role) ?? 0));
-    const victim_count = victims.reduce((sum, { tasks }) => sum + tasks, 0);
-    return { agents, victim_count, notice_seconds: Math.max(0, ...notices) / 1_000 };
-  });
+  return reached.map((it) => roomOf(state, it));
+}
+
+function roomOf({ tables }: MasterState, progress: Progress): rimrock.WhatIfRoom {
+  const { agents, choices, shared, waitMs } = progress;
+  const awaited = [...choices, ...shared].flatMap(({ victims }) => victims);
+  const notices = new Set(awaited.map(({ role }) => noticeOf(tables.role, role) ?? 0));
+  return {
+    agents,
+    victim_count: choices.flatMap(({ victims }) => victims).reduce((sum, it) => sum + it.tasks, 0),
+    notice_seconds: Math.max(0, ...notices) / 1_000,
+    wait_seconds: waitMs / 1_000,
+  };
 }
 
 function progressOf({ state, nowMs }: Turn, frameworkId: FrameworkId, wish: ServiceWish): Progress {
@@ -92,7 +109,9 @@ function progressOf({ state, nowMs }: Turn, frameworkId: FrameworkId, wish: Serv
       .filter((task) => task.role === role),
     agents: [],
     avoidedAgents: [...avoidedAgents],
-    choices: new Set(),
+    choices: [],
+    shared: new Set(),
+    waitMs: 0,
   };
 }
 
@@ -103,11 +122,22 @@ function undoFrom(state: MasterState, mark: number): void {
   state.changes = earlier;
 }
 
+/** Adds what the policy lets the claim reclaim once its delays have passed. */
+function advanceLater(turn: Turn, progress: Progress, others: readonly Progress[]): void {
+  const { claim, agents } = progress;
+  const { reclaimAfterMs, minRunMs = 0 } = turn.state.tables.cluster.get("cluster")?.sharing ?? {};
+  if (reclaimAfterMs === undefined || agents.length === claim.count) return;
+  const [placed, waitMs] = [agents.length, Math.max(minRunMs, claim.reclaims ? 0 : reclaimAfterMs)];
+  const reclaiming = { ...progress, claim: { ...claim, reclaims: true } } as const;
+  advance({ ...turn, nowMs: turn.nowMs + waitMs }, reclaiming, others);
+  if (agents.length > placed) progress.waitMs = waitMs;
+}
+
 /** Places as many more of the instances as it can. */
 function advance(turn: Turn, progress: Progress, others: readonly Progress[]): void {
   const { state } = turn;
   const { tables, claims } = state;
-  const { claim: whole, agents, avoidedAgents, choices } = progress;
+  const { claim: whole, agents, avoidedAgents, choices, shared } = progress;
   // A claim that may preempt goes ahead of those that only wait.
   const waiting = tables.claim.rows().filter((it) => !outranks(state, it.role, whole.role));
   claims.passed = new Set(waiting.map(keyOf.claim).filter((key) => !isOwed(state, key)));
@@ -124,9 +154,8 @@ function advance(turn: Turn, progress: Progress, others: readonly Progress[]): v
     if (whole.perAgent !== undefined) avoidedAgents.push(...choice.places.keys());
     const isShared = (it: Chosen): boolean =>
       it.victims.some(({ frees }) => [...frees.keys()].some((id) => choice.places.has(id)));
-    for (const it of others.flatMap((other) => [...other.choices]).filter(isShared))
-      choices.add(it);
-    choices.add(choice);
+    for (const it of others.flatMap((other) => other.choices).filter(isShared)) shared.add(it);
+    choices.push(choice);
     stopOld(state, progress, countIn(choice));
   }
   if (agents.length < whole.count) tables.claim.put(whole);
@@ -154,7 +183,7 @@ function preempt(turn: Turn, claim: ClaimRow): Chosen | undefined {
   const open = bestOf(openingsBy(turn, claim, nowMs), count).map(({ agentId }) => agentId);
   const choice = choose(turn, fitter, new Entitlement(state, claim), { count, known: [], open });
   const isUsable = choice && countIn(choice) > 0 && isChoiceCovered(state, claim, choice);
-  if (!isUsable) return undefined;
+  if (!isUsable || (choice.victims.length > 0 && !canReserve(state, claim))) return undefined;
   for (const victim of choice.victims) remove(state, victim);
   for (const [agentId, instances] of choice.places) {
     const [seq, agent] = [newSeq(state), defined(tables.agent.get(agentId), "it was chosen")];

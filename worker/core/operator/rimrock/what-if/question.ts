@@ -97,12 +97,13 @@ function servicesOf(
 ): Result<readonly ServiceWish[], CallError> {
   const wishes: ServiceWish[] = [];
   for (const wish of services) {
-    const { role, reclaims } = wish.claim;
+    const { role, reclaims, reserves } = wish.claim;
     const [problem, claim] = [checkRole(role), readClaim(wish.claim)];
     if (problem !== undefined) return err({ code: "ROLE_INVALID", role, problem });
     if (!mayAskAbout(seen, role)) return err({ code: "NOT_AUTHORIZED", action: "VIEW_ROLE" });
     if (!claim.ok) return err({ code: "TRIAL_CLAIM_INVALID", problem: claim.error });
-    wishes.push({ ...wish, claim: { ...claim.value, ...(reclaims && { reclaims }) } });
+    const terms = { ...(reclaims && { reclaims }), ...(reserves && { reserves }) };
+    wishes.push({ ...wish, claim: { ...claim.value, ...terms } });
   }
   return ok(wishes);
 }

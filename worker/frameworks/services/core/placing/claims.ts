@@ -101,7 +101,7 @@ function pendingVolumes(state: State): readonly Pending[] {
       agents: [agentId],
       author: pending.author,
       reclaims: true,
-      reserves: true,
+      reserves: pending.needs.parts.length > 0,
       claimAfterMs: CLAIM_AFTER_MS,
       sinceMs,
     };
