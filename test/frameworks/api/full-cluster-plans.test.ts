@@ -224,13 +224,13 @@ describe("the plan of an update", () => {
   test("does not count on the room that an earlier gang holds", async () => {
     const it = await crowded({ instances: 2, queue: 8, lines: ["role priority lab=10"] });
     await it.queueGang(10);
-    expect(textOf((await it.deploy({})).plan)).toMatch(/1 instance stops/);
-    expect([await it.watch(120), it.tasks("./serve 2").length]).toEqual([1, 2]);
+    expect(textOf((await it.deploy(EXPLICIT)).plan)).toMatch(/stall/);
+    expect([await it.watch(120), it.tasks("./serve 2").length]).toEqual([2, 0]);
   });
 
   test("lets canaries pass a gang only within the fair share", async () => {
     const it = await crowded({ instances: 3, queue: 6 });
-    await it.queueGang(9);
+    await it.queueGang(6);
     await it.deploy({ rimrock: { canaries: 3 } });
     await it.watch(30);
     expect(it.tasks("./serve 2")).toHaveLength(1);
@@ -330,6 +330,18 @@ describe("the plan of a drain", () => {
     expect(services[0]).toMatchObject({ disrupted: false, message: /^Replacements/ });
     await it.cluster.wait(agent.drain({ deadline: "10min" }));
     expect([await it.watch(60), it.tasks("./serve", "killed").length]).toEqual([1, 1]);
+  });
+
+  test("says that two services compete for the last free room", async () => {
+    const it = await crowded({ names: ["api", "web"], instances: 3, queue: 6 });
+    const busy = it.tasks("./train").find(({ agent }) => agent !== "a");
+    it.cluster.task(busy.id).exit(0);
+    await it.watch(10);
+    const { services } = await it.cluster.wait(it.services.drainPlan([it.cluster.agent("a").id]));
+    expect(services).toMatchObject([
+      { disrupted: false, message: expect.stringMatching(/may not get that room/) },
+      { disrupted: true },
+    ]);
   });
 
   test("keeps the constraints that count instances", async () => {

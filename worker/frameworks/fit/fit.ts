@@ -175,7 +175,7 @@ export class FitCheck {
     return this.#capacity(free, { needs, instances, ...wish });
   }
 
-  /** Whether claims hold room on these agents, which counts as free here, and no fleet adds more. */
+  /** Whether claims hold room on these agents, which counts as free here. False with fleets. */
   meetsHolds(sites: readonly { readonly agentId: string }[]): boolean {
     const holds = sites.flatMap(({ agentId }) => this.#active.get(agentId)?.machine.holds ?? []);
     return this.fleetRoom.fleets.length === 0 && holds.some(({ kept }) => !kept);

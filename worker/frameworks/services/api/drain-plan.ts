@@ -79,14 +79,14 @@ export async function drainPlan(asking: Asking<"GET /services/drain-plan">): Pro
   const ordered = [...moves].sort(([, a], [, b]) => Number(isShort(a)) - Number(isShort(b)));
   const demands = new Map(ordered.map(([id, it]) => [id, withSpread(check, it)]));
   const rooms = await forecast(visit, [...demands.values()]);
-  const lackingFree = lackingIn(moves);
+  const lackingFree = lackingIn(check, moves);
   for (const [id, move] of moves) {
     const room = rooms.get(demands.get(id));
     // The forecast's last room may be cut short if others are missing.
     if (room && (isShort(move) || (move.meetsHolds && rooms.size === moves.size)))
       moves.set(id, withRoom(check, move, room));
   }
-  const lacking = lackingIn(moves);
+  const lacking = lackingIn(check, moves);
   for (const [id, move] of moves) {
     const rivals = move.preemption?.isShared === false ? lacking : [...lacking, ...lackingFree];
     moves.set(id, { ...move, hasRival: rivals.some((other) => other !== id) });
@@ -99,9 +99,19 @@ function shareOf({ survey }: FitCheck, { definition }: Replicas): number {
   return survey.roles.find(({ name }) => name === team)?.rimrock.share ?? 0;
 }
 
-/** The services that have quota, but too little room. */
-function lackingIn(moves: ReadonlyMap<string, Move>): readonly string[] {
-  return [...moves].flatMap(([id, it]) => (isShort(it) && it.quota === undefined ? id : []));
+/** The services that have quota and suitable agents, but too little room there. */
+function lackingIn(check: FitCheck, moves: ReadonlyMap<string, Move>): readonly string[] {
+  const lacks = (it: Move) => !it.quota && isShort(it) && countOnEmpty(check, it) > it.placed;
+  return [...moves].flatMap(([id, it]) => (lacks(it) ? id : []));
+}
+
+/** How many of the instances the other agents would take if nothing else ran there. */
+function countOnEmpty(check: FitCheck, { demand, peers }: Move): number {
+  const { needs, count: instances, avoided } = demand;
+  const others = check.survey.machines.filter(
+    (it) => it.state === "ACTIVE" && !avoided?.includes(it.id),
+  );
+  return check.countOnEmpty(others, { needs, instances, peers });
 }
 
 function isShort({ demand, placed, quota }: Move): boolean {
@@ -233,15 +243,11 @@ function pinned(
 function takeRoom(planning: Planning, spec: RunSpec, split: Split): string | undefined {
   const move = planning.moves.get(spec.id) ?? moveOf(planning, spec, split);
   planning.moves.set(spec.id, move);
-  const { placed, demand, peers, quota } = move;
+  const { placed, demand, quota } = move;
   if (placed >= demand.count) return quota;
   const { check } = planning;
-  const { needs, count: instances, avoided } = demand;
-  const others = check.survey.machines.filter(
-    (it) => it.state === "ACTIVE" && !avoided?.includes(it.id),
-  );
   const advice =
-    check.countOnEmpty(others, { needs, instances, peers }) < instances
+    countOnEmpty(check, move) < demand.count
       ? AGENT_ADVICE
       : roomAdvice(check.survey.roles, { role: spec.role, reclaims: true });
   return `The other agents have capacity for ${formatNumber(placed)} of ${formatCount(demand.count, "instance")}. ${advice}${quota ? ` ${quota}` : ""}`;

@@ -45,7 +45,7 @@ export function delayOf({ waitMs, noticeMs }: Preemption): number {
   return waitMs + noticeMs;
 }
 
-/** The demands compete in order. Empty if nothing is preemptible or held, or the master cannot say. */
+/** The demands compete in order. Empty if nothing is preemptible or held, or without a reply. */
 export async function forecast(
   context: FitContext,
   demands: readonly Demand[],

@@ -41,7 +41,10 @@ export function preemptionText({ noticeMs, waitMs }: Preemption): string {
 }
 
 export function longNoticeText({ noticeMs, waitMs }: Preemption): string {
-  return `The tasks that it may preempt have a notice of ${formatSpan(noticeMs)}.${waitText(waitMs)} To wait for them, set rimrock.deadlineSeconds well above that.`;
+  return (
+    `The tasks that it may preempt have a notice of ${formatSpan(noticeMs)}.${waitText(waitMs)} ` +
+    "To wait for them, set rimrock.deadlineSeconds well above that."
+  );
 }
 
 function waitText(waitMs: number): string {
