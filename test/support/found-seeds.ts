@@ -67,6 +67,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 180143, bug: "a swap counted on room that a contest had lent out" },
     { seed: 180330, bug: "a swap freed room for a claim that the passed hold had displaced" },
     { seed: 180750, bug: "a volume was offered without its CPUs, which were then reserved twice" },
+    { seed: 181475, bug: "a hold that lost every contest kept a lagging person from any plan" },
     { seed: 180358, bug: "a set evicted spare work in a loop for room that it could not reserve" },
     { seed: 150992, bug: "a waiting update gave away the quota of an instance that crashed" },
     { seed: 151259, bug: "a waiting update gave away kept quota after a reboot" },

@@ -60,7 +60,11 @@ export function* judgeGrowth([{ history }]: Moments) {
     const has = end
       .tasksOf(work)
       .filter((it) => it.machine !== action.machine && it.version === end.version(work)).length;
-    if (victims.length > 0 && has > had + Math.ceil(spill / work.cpus) * had)
+    const moved = before.running.filter((it) => isService(it) && it.machine === action.machine);
+    if (
+      victims.length > 0 &&
+      has > had + Math.ceil(spill / work.cpus) * Math.max(had, moved.length)
+    )
       yield `${work.name} grew from ${had} to ${has} instances by its ${action.type} before ${end.at.toFixed()} s`;
   }
 }

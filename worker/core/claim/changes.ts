@@ -132,7 +132,7 @@ function claimChanged(turn: Turn, before?: ClaimRow, after?: ClaimRow): void {
   claims.toRecount.add(key);
   claims.toSurvey.add(key);
   // The review sizes the claim to its fair share, which counts only stored claims.
-  if (after.reclaims && after.count > 1) claims.reviewPreemptionAt(turn.nowMs);
+  if (!before && after.reclaims && after.count > 1) claims.reviewPreemptionAt(turn.nowMs);
 }
 
 function planChanged(turn: Turn, before?: PlanRow, after?: PlanRow): void {

@@ -7,6 +7,7 @@ import { isMetered } from "../../resources/quantities.ts";
 import type { Resource, Resources } from "../../resources/resource.ts";
 import { defined } from "../../std/assert.ts";
 import { strip } from "../allocator/capabilities.ts";
+import { runsServices } from "../facts/framework.ts";
 import { pauseEndMs } from "../offer/backoff.ts";
 import { rescindOffer } from "../offer/offer.ts";
 import type { ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
@@ -86,7 +87,7 @@ function takeFrom(
 }
 
 /**
- * What is not held: the role's volumes, its services' reservations, and the free ports if
+ * What is not held: the role's volumes, a service's whole reservation, and the free ports if
  * `withPorts`. Other offers that have any are rescinded, unless they are deliveries.
  */
 export function extrasOf(
@@ -99,11 +100,12 @@ export function extrasOf(
   // Offered a volume without the CPUs that are reserved beside it, a service would reserve more.
   const isOfService = (it: Resource): boolean =>
     isReservedForInstance(it) &&
-    builtInOfPrincipal(it.reservations.at(-1)?.principal) !== undefined;
-  const isExtra = (it: Resource): boolean =>
-    it.kind === "SCALAR"
-      ? !it.shared && (isOfService(it) || (!isMetered(it) && it.disk?.persistence !== undefined))
-      : withPorts || isOfService(it);
+    builtInOfPrincipal(it.reservations.at(-1)?.principal) === "services";
+  const isExtra = (it: Resource): boolean => {
+    if (it.kind === "SCALAR" && it.shared) return false;
+    if (isOfService(it)) return runsServices(framework);
+    return it.kind === "SCALAR" ? !isMetered(it) && it.disk?.persistence !== undefined : withPorts;
+  };
   const extrasIn = (resources: Resources): Resources =>
     strip(framework, resourcesFor(resources, role)).filter(isExtra);
   for (const offer of state.index.offersOfAgent(agent.id))

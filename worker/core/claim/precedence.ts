@@ -31,6 +31,7 @@ import type { Turn } from "../state/turn.ts";
 import { endMsOf, NEVER } from "./blockers.ts";
 import { Colleagues } from "./colleagues.ts";
 import { gpuClaimants, isGpuFirst, mayWantGpus, orderFor } from "./gpus.ts";
+import { claimKeyOf, Fitter } from "./openings.ts";
 import { REVIEW_INTERVAL_MS, STALL_MS, updatePlan } from "./plans.ts";
 import { isWithinGuarantee } from "./queue.ts";
 import { recentShifts, takesTurns } from "./recent-use.ts";
@@ -298,8 +299,7 @@ export function followWinner(turn: Turn, task: TaskRow, losers: readonly Client[
   };
   // Behind another team's hold, a claim wins no contest, and so would never get precedence.
   const isOfOtherTeam = ({ role }: Client): boolean => topRole(role) !== topRole(task.role);
-  for (const hold of losers.some(isOfOtherTeam) ? state.index.holdsOfAgent(task.agentId) : []) {
-    const key = claimKey(hold.frameworkId, hold.claimId);
+  for (const key of losers.some(isOfOtherTeam) ? claimsBehindHolds(state, task) : []) {
     const claim = claims.precedences.has(key) ? undefined : tables.claim.get(key);
     if (claim && clientKey(claim) === clientKey(task) && lagsBehind(claim))
       winPrecedence(turn, claim, task.agentId);
@@ -324,6 +324,22 @@ export function followWinner(turn: Turn, task: TaskRow, losers: readonly Client[
       ...(areRelated(claim, task) && { followedPast: [...new Set(followedPast)] }),
     });
   }
+}
+
+/** The keys of the holders on the task's agent, and of its client's claims that find no room. */
+function claimsBehindHolds(state: MasterState, task: TaskRow): readonly string[] {
+  const { claims, index, tables } = state;
+  const agent = tables.agent.get(task.agentId);
+  const isKeptOff = (key: string): boolean => {
+    const claim = tables.claim.get(key);
+    if (!agent || claim?.role !== task.role || claim.frameworkId !== task.frameworkId) return false;
+    if (tables.plan.get(key)?.obstacle?.type !== "NO_ROOM") return false;
+    const fitter = new Fitter(state, claim);
+    return fitter.accepts(agent) && fitter.capacityOf(agent) > 0;
+  };
+  claims.work -= claims.ranks.size >> 2;
+  const holders = index.holdsOfAgent(task.agentId).map(claimKeyOf);
+  return [...holders, ...[...claims.ranks.keys()].filter(isKeptOff)];
 }
 
 /**

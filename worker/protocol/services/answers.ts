@@ -489,7 +489,7 @@ export interface DrainedService {
   readonly disrupted: boolean;
   /** With `restart`: no other agent has room, so the service would stay down. */
   readonly is_stranded?: boolean | undefined;
-  /** The notice of the tasks that it preempts. A shorter deadline disrupts the service. */
+  /** Until the tasks that it preempts have ended. A shorter deadline disrupts the service. */
   readonly notice_seconds?: number | undefined;
   readonly message: string;
 }

@@ -13,7 +13,7 @@ export function withDeadline(
     const noticeMs = (it.notice_seconds ?? -1) * 1_000;
     if (it.action !== "move" || it.disrupted || noticeMs < deadlineMs) return it;
     const message =
-      "Its instances would be stopped at the deadline, while the tasks that it preempts still have notice. " +
+      "Its instances would be stopped at the deadline, before the tasks that it preempts have ended. " +
       `To wait for them, set the deadline well above ${formatSpan(noticeMs)}.`;
     return { ...it, disrupted: true, message };
   });

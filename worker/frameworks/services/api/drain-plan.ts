@@ -129,6 +129,8 @@ function withSpread(check: FitCheck, { demand, peers }: Move): Demand {
 
 function withRoom(check: FitCheck, move: Move, { agents, preemption }: Room): Move {
   const { demand, peers } = move;
+  // The master may have chosen agents that break a constraint, but the services framework will not.
+  if (!isShort(move) && agents.length === demand.count) return { ...move, preemption };
   const machines = check.survey.machines.filter(({ id }) => agents.includes(id));
   const wish = { needs: demand.needs, instances: agents.length, peers };
   const placed = check.countOnEmpty(machines, wish);

@@ -120,10 +120,10 @@ async function checkAgents(visit: Visit<ServicesKinds>, wishes: readonly Wish[])
       const fit = checkInOrder(visit, check, wishes);
       // An instance with volumes can only use its own agent, which may not be among the first.
       const isPinned = wishes.some(({ spec, restarts }) => restarts && needsOwnAgent(spec));
-      const isShort = fit.lacks.some(({ start, misfit }) => start ?? misfit);
+      const isShort = fit.lacks.some(({ start, misfit }) => misfit ?? (start && !start.meetsHolds));
       const isSettled = !isShort && fit.misfits.size === 0 && !(isPinned && check.isPartial);
       if (check.survey.isComplete || isSettled)
-        return isShort || fit.lacks.some(({ surge }) => surge)
+        return isShort || fit.lacks.some(({ start, surge }) => start ?? surge)
           ? await withForecast(visit, check, fit)
           : fit;
     }
@@ -237,7 +237,8 @@ async function withForecast(
       allowedMs,
     );
     if (misfit) misfits.set(id, misfit);
-    if (!misfit?.preempts && rooms.get(lack.surge)?.preemption)
+    const surge = rooms.get(lack.surge)?.preemption;
+    if (!misfit?.preempts && surge && surge.waitMs < (allowedMs || Infinity))
       warnings.set(id, [...(warnings.get(id) ?? []), SURGE_TEXT]);
   }
   return { ...fit, misfits, ways, warnings };

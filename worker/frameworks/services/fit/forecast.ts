@@ -71,7 +71,7 @@ export async function forecast(
     for (const [at, room] of services.entries()) {
       const { agents = [], victim_count, notice_seconds, wait_seconds = 0 } = room;
       const [noticeMs, waitMs] = [notice_seconds * 1_000, wait_seconds * 1_000];
-      const isFree = victim_count === 0 && noticeMs === 0;
+      const isFree = victim_count === 0 && noticeMs + waitMs === 0;
       const preemption = isFree ? undefined : { noticeMs, waitMs, isShared: victim_count === 0 };
       rooms.set(asked[at]?.demand, { agents, preemption });
     }
