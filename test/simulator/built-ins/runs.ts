@@ -15,7 +15,6 @@ import { Violation } from "../world.ts";
 import { commandOf, type Process } from "./process.ts";
 import type { Stage, Workload } from "./workload.ts";
 
-
 interface Asked {
   readonly definition: RunDefinition;
   readonly tasks: number;
