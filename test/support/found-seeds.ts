@@ -30,6 +30,10 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
   "test/core/fair-shares/fair-shares.slow.test.ts": [
     { seed: 758869789, bug: "a claim lost the room that its last victims had freed" },
     { seed: 758869787, bug: "the judge measured spare CPUs too briefly for ties to even out" },
+    {
+      seed: 34858,
+      bug: "a short queue of short tasks never claimed, although far below its share",
+    },
   ],
   "test/core/what-if-history.slow.test.ts": [
     { seed: 163262452, bug: "a what-if changed the next offer of the random policy" },
@@ -284,6 +288,8 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 203173, bug: "a lost instance was not replaced while a canary awaited promotion" },
     { seed: 206371, bug: "duplicates stayed after a reboot while a canary awaited promotion" },
     { seed: 210695, bug: "the judge took an exit during a notice for the end of a run" },
+    { seed: 210568, bug: "a large claim lost contests to tasks that a smaller one then reclaimed" },
+    { seed: 214026, bug: "a claim preempted while a contest offered its client enough room" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },
@@ -315,12 +321,4 @@ export interface OpenSeed extends FoundSeed {
 }
 
 /** Seeds whose bugs are not fixed yet. Their tests fail once they pass, or fail differently. */
-export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {
-  "test/simulator/mixed/mixed.slow.test.ts": [
-    {
-      seed: 210568,
-      bug: "a team declines free room for a person who is ahead, and then reclaims it for them",
-      failures: ["REPEATED: job7 was started and preempted in turn 5 times"],
-    },
-  ],
-};
+export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {};

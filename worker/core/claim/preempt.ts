@@ -31,7 +31,7 @@ import { unitsIn } from "../preemption/units.ts";
 import { sized } from "../request/size.ts";
 import type { ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
 import { preemptorOf } from "../state/index.ts";
-import type { ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
+import type { ExecutorRow, FrameworkRow, OfferRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
@@ -228,6 +228,10 @@ function mayPreempt(turn: Turn, claim: ClaimRow): boolean {
   const { state } = turn;
   const key = keyOf.claim(claim);
   if (keepsDeclining(turn, claim) || isKeptOffered(state, key)) return false;
+  if (isOfferedInContest(state, claim)) {
+    reviewSoon(state);
+    return false;
+  }
   const { obstacle } = state.tables.plan.get(key) ?? {};
   return (
     state.tables.framework.get(claim.frameworkId)?.connection.state === "CONNECTED" &&
@@ -236,6 +240,17 @@ function mayPreempt(turn: Turn, claim: ClaimRow): boolean {
     !awaitsOwnTeam(state, claim) &&
     canReserve(state, claim) &&
     [...contendersOf(state)].some(([other]) => other === key)
+  );
+}
+
+/** Whether the claim's client may be about to launch it on room that a contest offers. */
+function isOfferedInContest(state: MasterState, claim: ClaimRow): boolean {
+  const isUsable = (offer: OfferRow): boolean =>
+    offer.contest !== undefined &&
+    clientKey(offer) === clientKey(claim) &&
+    new Fitter(state, claim).instancesIn(offer.resources) >= claim.count;
+  return [...state.claims.contests.keys()].some((id) =>
+    state.index.offersOfAgent(id).some(isUsable),
   );
 }
 

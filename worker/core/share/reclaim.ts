@@ -182,6 +182,13 @@ export class Reclaim {
     });
   }
 
+  /** Whether the next task of `role` would lie above its fair share. */
+  isAtFairShare(role: string): boolean {
+    const theirs = this.#fairShares.branchesOf(role).slice(0, this.common + 1);
+    const { use = {} } = theirs[this.common] ?? {};
+    return this.#kinds.some((kind) => quantityOf(use, kind) >= this.#protectedOf(theirs, kind));
+  }
+
   /** Victims that are being stopped still count, so that the claim keeps its size meanwhile. */
   hasRival(): boolean {
     const parent = this.#own[this.common - 1] ?? this.#fairShares.root;

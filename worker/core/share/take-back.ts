@@ -12,8 +12,9 @@ import { noticeOf, partingDepth } from "../facts/role.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { Client } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
+import { clientKey } from "../state/tables.ts";
 import { partsOf } from "./fair-shares.ts";
-import { Reclaim } from "./reclaim.ts";
+import { Reclaim, reclaimOf } from "./reclaim.ts";
 
 /** Each question compares the fair shares of at most so many claims. */
 const EXAMINED_MAX = 8;
@@ -23,19 +24,35 @@ const COMPARISON_WORK = 20;
 /** The clients whose claims would reclaim the next task of this claim. */
 export function takersOf(state: MasterState, claim: ClaimRow): readonly Client[] {
   if (!isOn(state) || !isPreemptible(state, claim.role) || wantsGpus(claim)) return [];
-  return candidatesIn(state, ({ role }) => role !== claim.role)
+  return candidatesIn(state, (it) => it.role !== claim.role && usesOtherKinds(state, it))
     .filter((it) => wouldTakeBack(state, it, claim.role))
     .map(({ frameworkId, role }) => ({ frameworkId, role }));
 }
 
 /** Finds the roles whose next task would be reclaimed for this claim, or for a closer relative. */
 export function takenBackBy(state: MasterState, claim: ClaimRow): (role: string) => boolean {
-  if (!isOn(state) || !usesOtherKinds(state, claim)) return () => false;
-  const own = candidatesIn(state, ({ role }) => topRole(role) === topRole(claim.role));
+  if (!isOn(state)) return () => false;
+  const isRelated = (it: ClaimRow): boolean =>
+    topRole(it.role) === topRole(claim.role) && usesOtherKinds(state, it);
+  const related = usesOtherKinds(state, claim) ? candidatesIn(state, isRelated) : [];
   const depthOf = (role: string): number => partingDepth(partsOf(claim.role), partsOf(role));
+  const smaller = smallerReclaimsOf(state, claim);
   return (role) =>
     isPreemptible(state, role) &&
-    own.some((it) => depthOf(it.role) > depthOf(role) && wouldTakeBack(state, it, role));
+    (related.some((it) => depthOf(it.role) > depthOf(role) && wouldTakeBack(state, it, role)) ||
+      smaller.some((it) => it.isRival(role) && it.isAtFairShare(role)));
+}
+
+/**
+ * The rights of the client's claims that are reclaiming, if this claim is too large for that. They
+ * wait behind it, and would stop whatever wins a contest against it.
+ */
+function smallerReclaimsOf(state: MasterState, claim: ClaimRow): readonly Reclaim[] {
+  if (!state.tables.belowDue.get(claim.role)?.isReclaiming || wantsGpus(claim)) return [];
+  if (reclaimOf(state, claim)) return [];
+  const others = candidatesIn(state, (it) => clientKey(it) === clientKey(claim) && !wantsGpus(it));
+  state.claims.work -= COMPARISON_WORK * others.length;
+  return others.flatMap((it) => reclaimOf(state, it) ?? []);
 }
 
 /**
@@ -61,7 +78,7 @@ function candidatesIn(
     const claim = state.tables.claim.get(key);
     const { declines, resumesMs } = state.tables.plan.get(key) ?? {};
     if (claim === undefined || declines || resumesMs !== undefined) continue;
-    if (isMeant(claim) && usesOtherKinds(state, claim)) found.push(claim);
+    if (isMeant(claim)) found.push(claim);
     if (found.length === EXAMINED_MAX) break;
   }
   return found;

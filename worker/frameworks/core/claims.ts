@@ -3,7 +3,8 @@
  *
  * 1. Work is claimed once it has waited for CLAIM_AFTER_MS while nothing of its size launched, and
  *    a gang or GPU work at once. Any other queue that moves sends and stores nothing, unless its
- *    offers say that its role has lent a guarantee, or is below its share.
+ *    offers say that its role has lent a guarantee, or is below its share, which also shortens
+ *    the wait.
  * 2. REQUEST is sent when its content changes, and again after each subscription.
  * 3. While a fleet exists, it also has the demand (`fleet-demand.ts`).
  * 4. Nothing waits for a reply, so a master that ignores REQUEST schedules as it always has.
@@ -21,6 +22,8 @@ import type { Tables } from "./tables.ts";
 import type { Turn } from "./turn.ts";
 
 export const CLAIM_AFTER_MS = 5_000;
+/** A short queue of short tasks never waits for `CLAIM_AFTER_MS`, even far below its fair share. */
+const CLAIM_BELOW_SHARE_AFTER_MS = 1_000;
 /** One for each size. The later ones count if the earlier ones can never fit. */
 const CLAIMS_PER_ROLE = 8;
 /** A gang needs a claim to backfill, so further sizes of gangs have one too. */
@@ -95,6 +98,8 @@ export class Claims {
   readonly #standing: Map<string, Standing>;
   /** By shape, the latest last. Forgetting them only makes a claim earlier. */
   readonly #launchedMs = new Map<string, number>();
+  /** By role, its last launch on an offer that said that it is below its share. */
+  readonly #belowShareMs = new Map<string, number>();
   #mustRepeat = false;
   #pausedUntilMs = 0;
   #dueMs: number | undefined;
@@ -143,6 +148,10 @@ export class Claims {
     if (this.#standing.delete(id)) this.#pausedUntilMs = 0;
   }
 
+  launchedBelowShare(role: string, nowMs: number): void {
+    this.#belowShareMs.set(role, nowMs);
+  }
+
   /** The master cannot see every obstacle, such as a kind of disk, and would hold these again. */
   avoid(id: string, agentIds: readonly string[], nowMs: number): void {
     if (!this.has(id)) return;
@@ -167,6 +176,8 @@ export class Claims {
       if (atMs + CLAIM_AFTER_MS > nowMs) break;
       this.#launchedMs.delete(shape);
     }
+    for (const [role, atMs] of this.#belowShareMs)
+      if (atMs + CLAIM_AFTER_MS <= nowMs) this.#belowShareMs.delete(role);
     const wishes = wishesOf();
     const { pending, budgets = [], keep = [], everyAgent = [], wantsNotice, work = 0 } = wishes;
     const { chosen, backfillRoles, items, dueMs } = this.#choose(pending, nowMs);
@@ -248,16 +259,18 @@ export class Claims {
       const shape = shapeOf(needs);
       const size = `${together && each.count} ${each.perAgent} ${each.agents} ${each.reserves} ${shape}`;
       const stalledMs = Math.max(sinceMs, this.#launchedMs.get(shape) ?? 0);
+      const waitMs = this.#waitMsIn(needs.role);
+      const isEager = together || needsGpus(needs) || this.has(id);
       const entry: Size = sizes.get(size) ?? {
         first: each,
-        isDue: together || needsGpus(needs) || this.has(id) || isDue(stalledMs, each.claimAfterMs),
+        isDue: isEager || isDue(stalledMs, each.claimAfterMs ?? waitMs),
         others: 0,
       };
       // Work that leaves again at once must not cost a REQUEST, nor each run of a long series.
       const periods = Math.ceil((sinceMs - entry.first.sinceMs) / CLAIM_AFTER_MS);
       const fromMs =
         entry.others < EXACT_ARRIVALS ? sinceMs : entry.first.sinceMs + periods * CLAIM_AFTER_MS;
-      const hasWaited = () => (entry.isDue ? isDue(fromMs) : fromMs + CLAIM_AFTER_MS <= nowMs);
+      const hasWaited = () => (entry.isDue ? isDue(fromMs, waitMs) : fromMs + waitMs <= nowMs);
       // The runs of a job share an ID, and each has the others as its backlog.
       if (entry.first.id !== id && !counted.has(id) && hasWaited()) {
         entry.others += each.count + (each.backlog ?? 0);
@@ -274,6 +287,10 @@ export class Claims {
     }
     const chosen = byRank([...firsts.values()]);
     return { chosen, backfillRoles: [...backfillRoles].sort(), items, dueMs };
+  }
+
+  #waitMsIn(role: string): number {
+    return this.#belowShareMs.has(role) ? CLAIM_BELOW_SHARE_AFTER_MS : CLAIM_AFTER_MS;
   }
 
   #send<K extends Kinds>(

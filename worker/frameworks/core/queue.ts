@@ -73,6 +73,7 @@ export interface PreparedLaunch {
 }
 
 type CpuKind = "ORDINARY" | "SPARE";
+type ShortRoles = Map<string | undefined, "OWED" | "BELOW_SHARE">;
 
 /** One for each size and kind of CPU. The pool only shrinks, so a size that is unmet stays so. */
 interface Search {
@@ -158,23 +159,27 @@ export function launchQueue<Item>(
     serveAll(queue.orderForSpare?.(unplacedSpare) ?? unplacedSpare, "SPARE");
 }
 
-function noteLaunch(
-  { batch, claims }: Session,
-  pending: Pending,
-  shortRoles: ReadonlySet<string | undefined>,
-): void {
+function noteLaunch({ batch, claims }: Session, pending: Pending, shortRoles: ShortRoles): void {
   batch.unused.delete(pending.id);
   claims.demand.countLaunch(pending);
-  if (!shortRoles.has(pending.needs.role)) claims.launched(pending, batch.nowMs);
+  const { role } = pending.needs;
+  const shortage = shortRoles.get(role);
+  if (shortage === undefined) claims.launched(pending, batch.nowMs);
+  else if (shortage === "BELOW_SHARE") claims.launchedBelowShare(role, batch.nowMs);
 }
 
 /**
  * A queue that moves must still claim in these roles, or others keep what the role is due. After a
  * delivery, the master may still be freeing room for other work that the claim stood for.
  */
-function shortRolesIn({ offers, deliveries }: OpenBatch): ReadonlySet<string | undefined> {
-  const short = offers.filter(({ rimrock_terms: it }) => it?.guarantee_lent || it?.below_share);
-  return new Set([short, ...deliveries.values()].flat().map((it) => it.allocation_info?.role));
+function shortRolesIn({ offers, deliveries }: OpenBatch): ShortRoles {
+  const lent = offers.filter(({ rimrock_terms: it }) => it?.guarantee_lent);
+  const roles: ShortRoles = new Map();
+  for (const it of [lent, ...deliveries.values()].flat())
+    roles.set(it.allocation_info?.role, "OWED");
+  for (const it of offers)
+    if (it.rimrock_terms?.below_share) roles.set(it.allocation_info?.role, "BELOW_SHARE");
+  return roles;
 }
 
 /** Work of one size can use the same offers of the batch. */
