@@ -38,6 +38,7 @@ import { pollTransport } from "./host/link/poll.ts";
 import { createPoster } from "./host/link/poster.ts";
 import { SocketTransport } from "./host/link/socket-transport.ts";
 import type { TokenPoster } from "./host/link/token-poster.ts";
+import { type PassTransfer, transfersThrough } from "./host/link/transfers.ts";
 import { stderrLog } from "./host/log.ts";
 import { LogFile } from "./host/log-file.ts";
 import { claimWorkDirectory, thisMachine } from "./host/machine-identity.ts";
@@ -229,7 +230,7 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   const upgrader = serveUpgrades(setup, upgrade, state, runner.host);
   handleSignals(runner.host, { ...config, runtimeDirectory: setup.work.runtimeDirectory }, log);
   const submit = runner.host.submit.bind(runner.host);
-  const executors = { ...config.executors, state, tokens, streams, submit };
+  const executors = { ...config.executors, ...link, state, tokens, streams, submit };
   listener.serve(view, { access, log, executors });
   await runner.start().catch((cause) => failRecovery(cause, log));
   keepStartReserve(metaDirectory);
@@ -305,7 +306,7 @@ async function connect(
   setup: Setup,
   state: AgentState,
   isolators: readonly Isolator[],
-): Promise<{ transport: Transport; poster: TokenPoster }> {
+): Promise<{ transport: Transport; poster: TokenPoster; passTransfer: PassTransfer }> {
   const { config, endpoints, outward, clockWatch, log } = setup;
   const poster = orRefuse(makePoster(setup, state));
   setup.peer.poster = poster;
@@ -321,7 +322,7 @@ async function connect(
     dialer: createDialer({ ...config, outward, clockWatch }, poster),
     runtime: socketRuntime(log),
   });
-  return { transport, poster };
+  return { transport, poster, passTransfer: transfersThrough({ ...config, outward }, poster) };
 }
 
 function orRefuse<T, E>(result: Result<T, E>, describe: (error: E) => string = String): T {

@@ -31,6 +31,7 @@ import { isOfRun, type RunRow } from "../core/rows.ts";
 import type { AgentState } from "../core/state.ts";
 import type { ExecutorStreams } from "../host/executor-streams.ts";
 import type { ExecutorClaims, ExecutorTokens } from "../host/executor-tokens.ts";
+import type { PassTransfer } from "../host/link/transfers.ts";
 import { bearerToken } from "./access.ts";
 import { type AgentAnswer, type AgentRequest, recordOf, type StreamAnswer } from "./exchange.ts";
 
@@ -41,6 +42,7 @@ export interface ExecutorApiPorts {
   readonly tokens: ExecutorTokens;
   /** Whether to trust a caller that sends no token. */
   readonly isTokenOptional: boolean;
+  readonly passTransfer: PassTransfer;
   readonly submit: (input: Input) => void;
 }
 
@@ -48,10 +50,8 @@ export async function answerExecutor(
   ports: ExecutorApiPorts,
   request: AgentRequest,
 ): Promise<AgentAnswer> {
-  const token = bearerToken(request.header("authorization"));
-  if (token === undefined && !ports.isTokenOptional) return executorErrors.TOKEN_MISSING();
-  const claims = token === undefined ? undefined : ports.tokens.read(token);
-  if (token !== undefined && claims === undefined) return executorErrors.TOKEN_INVALID();
+  const claims = readClaims(ports, request);
+  if (!claims.ok) return claims.error;
   const posted = await readPost(request, "mesos.v1.executor.Call");
   if (!posted.ok) return posted.error;
   const { message: call } = posted.value;
@@ -62,7 +62,8 @@ export async function answerExecutor(
   const accept = answerType(request.header("accept"), ENCODINGS);
   if (call.type === "SUBSCRIBE" && !accept.ok) return accept.error;
   if (call.type === "HEARTBEAT") return ACCEPTED;
-  const caller = findCaller(ports.state, call, claims);
+  const [frameworkId, executorId] = [call.framework_id.value, call.executor_id.value];
+  const caller = findCaller(ports.state, { frameworkId, executorId }, claims.value);
   if (!caller.ok) return caller.error;
   const containerId = caller.value;
   if (call.type === "SUBSCRIBE" && call.subscribe !== undefined && accept.ok) {
@@ -73,7 +74,6 @@ export async function answerExecutor(
       request.signal,
     );
   }
-  const executorId = call.executor_id.value;
   if (!hasSubscribed(ports.state, containerId)) return executorErrors.NOT_SUBSCRIBED(executorId);
   if (call.type === "UPDATE" && call.update !== undefined) {
     const { status } = call.update;
@@ -84,6 +84,18 @@ export async function answerExecutor(
     ports.submit({ type: "EXECUTOR_MESSAGE", containerId, data: call.message.data });
   }
   return ACCEPTED;
+}
+
+/** Undefined for a caller without a token, if the agent accepts those. */
+export function readClaims(
+  { tokens, isTokenOptional }: ExecutorApiPorts,
+  request: AgentRequest,
+): Checked<ExecutorClaims | undefined> {
+  const token = bearerToken(request.header("authorization"));
+  if (token === undefined)
+    return isTokenOptional ? ok(undefined) : err(executorErrors.TOKEN_MISSING());
+  const claims = tokens.read(token);
+  return claims === undefined ? err(executorErrors.TOKEN_INVALID()) : ok(claims);
 }
 
 function subscribe(
@@ -153,9 +165,9 @@ function validateStatus(call: executor.Call, status: mesos.TaskStatus): ErrorAns
 }
 
 /** The container of the executor that the call names. A token must name the same executor. */
-function findCaller(
+export function findCaller(
   state: AgentState,
-  { framework_id: { value: frameworkId }, executor_id: { value: executorId } }: executor.Call,
+  { frameworkId, executorId }: { readonly frameworkId: string; readonly executorId: string },
   claims: ExecutorClaims | undefined,
 ): Checked<ContainerId> {
   const ofFramework = customExecutors(state).filter((row) => row.frameworkId === frameworkId);

@@ -3,6 +3,7 @@
  * and the routes of the agent's actor also exist below `/slave(1)`.
  */
 
+import type { Readable } from "node:stream";
 import { type AgentPath, agentCalls } from "../../worker/api/agent-calls.ts";
 import { agentErrors } from "../../worker/api/agent-errors.ts";
 import {
@@ -25,12 +26,15 @@ import { answerCall } from "./call-request.ts";
 import * as documents from "./documents.ts";
 import type { AgentAnswer, AgentRequest } from "./exchange.ts";
 import { answerExecutor, type ExecutorApiPorts } from "./executor-request.ts";
+import { answerTransfer } from "./executor-transfers.ts";
 import * as files from "./files.ts";
 import { expositionOf } from "./metrics.ts";
 import type { AgentView } from "./view.ts";
 
 export interface HttpRequest extends AgentRequest {
   readonly query: Query;
+  /** The body again, for a route that pipes it. */
+  readonly incoming: Readable;
   readonly executors: ExecutorApiPorts;
 }
 
@@ -41,6 +45,7 @@ type Route = (view: AgentView, request: HttpRequest) => HttpAnswer | Promise<Htt
 const actorRoutes = {
   "/api/v1": answerCall,
   "/api/v1/executor": (_view, request) => answerExecutor(request.executors, request),
+  "/api/v1/executor/transfers": (_view, request) => answerTransfer(request.executors, request),
   "/api/v1/resource_provider": () =>
     agentErrors.NOT_SERVED("the resource provider API (for CSI storage plugins)"),
   // The containerizer has no queue.

@@ -118,7 +118,7 @@ async function answerTo(
   const body = incoming.iterator({ destroyOnReturn: false });
   const header = (name: string) => headers[name]?.toString();
   const request = agentRequest({ method, header, caller, body, signal });
-  return await routes[path](seen.value, { ...request, query, executors });
+  return await routes[path](seen.value, { ...request, query, incoming, executors });
 }
 
 const compress = promisify(gzip);

@@ -235,6 +235,12 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "worker/core/claim/",
     "test/compat/python/",
   ],
+  "e2e/tasks/transfers": [
+    "agent/api/",
+    "agent/host/link/",
+    "worker/http/blobs/",
+    "worker/http/routes/transfers.ts",
+  ],
   "e2e/tasks/large-image": ["worker/http/blobs/", "agent/publish/build/"],
   "e2e/failures/large-tasks": ["worker/durable/", "worker/relay/", "agent/host/link/"],
   "e2e/failures/memory": ["worker/runtime/", "worker/http/", "worker/durable/"],

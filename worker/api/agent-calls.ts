@@ -138,6 +138,7 @@ export const agentEndpoints = {
   // Each call has its own permission.
   "/api/v1": { kind: "CHANGE", permission: PUBLIC },
   "/api/v1/executor": byToken,
+  "/api/v1/executor/transfers": byToken,
   "/api/v1/resource_provider": NOT_SERVED,
   "/health": probe,
   "/version": probe,

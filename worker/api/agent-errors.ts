@@ -178,6 +178,7 @@ export const executorErrors = {
   ),
   ...withStatus(403, {
     NOT_SUBSCRIBED: (id: string) => `Executor '${id}' is not subscribed; send SUBSCRIBE first.`,
+    NO_LIVE_TASK: (id: string) => `Executor '${id}' has no live task, so it has no role to use.`,
     WRONG_TOKEN: (id: string) => `The token does not belong to executor '${id}'.`,
   }),
   ...withStatus(501, {
@@ -187,6 +188,8 @@ export const executorErrors = {
     TOO_MANY_UPDATES: (taskId: string, limit: number) =>
       `Task '${taskId}' has reached the limit of ${limit} status updates that its framework ` +
       "has not acknowledged. Try again later.",
+    TRANSFER_FAILED: (why: string) =>
+      `The agent could not pass the transfer to the control plane (${why}). Try again.`,
   }),
 };
 

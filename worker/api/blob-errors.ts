@@ -12,8 +12,8 @@ export const blobErrors = {
   ...withStatus(404, {
     NO_BLOB_STORE: () =>
       "This cluster has no storage for images and large files. Add it with: npm run deploy -- --images",
-    BLOB_NOT_FOUND: (digest: string, role: string) =>
-      `The cluster does not store ${digest} for the role '${role}'. Apply the definition's file again.`,
+    BLOB_NOT_FOUND: (what: string, role: string, advice = "Apply the definition's file again.") =>
+      `The cluster does not store ${what} for the role '${role}'. ${advice}`,
   }),
   ...withStatus(413, {
     UPLOAD_LIMIT_REACHED: (role: string, limit: string) =>

@@ -131,6 +131,11 @@ export const masterEndpoints = {
     permission: mayWith("REGISTER_AGENT"),
     errors: [linkErrors, blobErrors],
   },
+  "/agent-link/v1/transfer": {
+    kind: "CHANGE",
+    permission: mayWith("REGISTER_AGENT"),
+    errors: [linkErrors, blobErrors],
+  },
   "/agent-link/*": open,
   "/ui/*": open,
   "/openapi.json": open,
@@ -237,6 +242,7 @@ export const masterEndpoints = {
   "/blobs/commit": upload,
   "/blobs/prune": upload,
   "/blobs/content": { kind: "READ", permission: may("MANAGE_ACCESS"), errors: [blobErrors] },
+  "/transfers": upload,
   "/runs/:id/log": {
     kind: "STREAM",
     permission: mayOn("ACCESS_SANDBOX"),

@@ -82,6 +82,7 @@ import { schedulerRoute } from "./routes/scheduler-api.ts";
 import { deliverSecrets, secretRoutes } from "./routes/secrets.ts";
 import { sessionRoutes } from "./routes/session.ts";
 import { readOutput, signUploads } from "./routes/task-output.ts";
+import { agentTransferRoute, transferRoutes } from "./routes/transfers.ts";
 import { uiRoute, wayToUi } from "./routes/ui.ts";
 import { usageRoutes } from "./routes/usage.ts";
 import { volumeArchiveRoutes } from "./routes/volume-archive.ts";
@@ -252,6 +253,7 @@ function handlersOf(options: () => AppOptions): Handlers {
     ...portForwardRoutes,
     ...secretRoutes,
     ...sessionRoutes,
+    ...transferRoutes,
     ...usageRoutes,
     ...volumeArchiveRoutes,
   };
@@ -269,6 +271,7 @@ function routesOf(
     "/agent-link/v1/output": signUploads,
     "/agent-link/v1/secrets": deliverSecrets,
     "/agent-link/v1/blob": readOnly("GET", downloadBlob),
+    "/agent-link/v1/transfer": agentTransferRoute,
     "/ui/*": readOnly("GET, HEAD", (context) => uiRoute(context, options().assets)),
     "/help/*": helpRoute,
     "/version/*": (context) =>

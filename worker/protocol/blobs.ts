@@ -36,6 +36,17 @@ export interface OfBlob extends OfRole {
   readonly digest: string;
 }
 
+/** Temporary data that a framework and its executors exchange, in parts of up to `PART_BYTES`. */
+export interface OfTransfer extends OfRole {
+  /** 32 random hexadecimal digits, in lower case. */
+  readonly id: string;
+}
+
+export interface OfTransferPart extends OfTransfer {
+  /** Up to 120 letters, digits, underscores, dots and hyphens. */
+  readonly part: string;
+}
+
 export interface MissingBlob {
   readonly digest: string;
   /** The digests of the parts that an interrupted upload has stored. */

@@ -101,6 +101,7 @@ export const agentParts: Parts = {
 /** `path` is what follows the endpoint's own path. */
 /** The digest of no bytes. */
 const EMPTY = "sha256:e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
+const TRANSFER = `?role=${ROLE}&id=${"0".repeat(32)}&part=a`;
 const BLOB = `?role=${ROLE}&digest=${EMPTY}`;
 
 const get = (path = ""): Asked => ({ path });
@@ -147,6 +148,7 @@ const builtInRequests: Requests = {
   "/blobs/commit": [post({ parts: [], layers: [] }, BLOB)],
   "/blobs/content": [get(BLOB)],
   "/blobs/prune": [post({}, `?role=${ROLE}`)],
+  "/transfers": [put("", TRANSFER), get(TRANSFER), remove(TRANSFER)],
   "/volumes/usage": [get("?id=none")],
   "/volumes/archive": [get("?id=none"), put("", "?id=none")],
   "/volumes/link": [post({}, "?id=none")],
@@ -238,6 +240,7 @@ function linkRequests({ session, framework }: Lab): Requests {
     "/agent-link/v1/token": [post({ agent_id: session.agent_id })],
     "/agent-link/v1/register": [post(registration(session.session_id, session.agent_id))],
     "/agent-link/v1/blob": [get(BLOB)],
+    "/agent-link/v1/transfer": [put("", TRANSFER), get(TRANSFER)],
     "/agent-link/v1/output": [post(session)],
     "/agent-link/v1/secrets": [
       post({ ...session, framework_id: { value: framework.frameworkId }, names: ["s"] }),

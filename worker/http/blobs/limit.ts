@@ -17,10 +17,17 @@ interface Store {
   readonly nowMs: number;
 }
 
+interface Total {
+  bytes: number;
+  readonly measuredMs: number;
+  /** `bytes` includes transfers that have been deleted. */
+  isTooHigh?: true;
+}
+
 export class UploadLimit {
   readonly bytes: number;
   /** By cluster and top-level role. */
-  readonly #totals = new Map<string, { bytes: number; readonly measuredMs: number }>();
+  readonly #totals = new Map<string, Total>();
 
   constructor(bytes: number) {
     this.bytes = bytes;
@@ -31,7 +38,10 @@ export class UploadLimit {
     if (this.bytes === Infinity) return true;
     const team = topRoleOf(role);
     const known = this.#totals.get(`${store.id}/${team}`);
-    const isFresh = known !== undefined && store.nowMs - known.measuredMs < MEASURED_MS;
+    const isFresh =
+      known !== undefined &&
+      store.nowMs - known.measuredMs < MEASURED_MS &&
+      !(known.isTooHigh && this.#percentOf(known.bytes + bytes) !== undefined);
     const total = isFresh ? known : await this.#measure(store, team);
     const [before, after] = [total.bytes, total.bytes + bytes];
     if (after <= this.bytes) total.bytes = after;
@@ -47,7 +57,16 @@ export class UploadLimit {
       await this.#report(store, team, (await this.#measure(store, team)).bytes);
   }
 
-  async #measure({ bucket, id, nowMs }: Store, team: string) {
+  /** Call it after a transfer was deleted. That is frequent, so only a nearly full team is listed. */
+  async noteDeletion(store: Store, role: string): Promise<void> {
+    const team = topRoleOf(role);
+    const known = this.#totals.get(`${store.id}/${team}`);
+    if (known) known.isTooHigh = true;
+    if (!(await nearlyFullRoles(store)).has(team)) return;
+    await this.#report(store, team, (await this.#measure(store, team)).bytes);
+  }
+
+  async #measure({ bucket, id, nowMs }: Store, team: string): Promise<Total> {
     const total = { bytes: 0, measuredMs: nowMs };
     for (const prefix of [`${encodeURIComponent(team)}/`, encodeURIComponent(`${team}/`)]) {
       for await (const page of pagesOf(bucket, `${id}/${prefix}`, []))

@@ -1,5 +1,6 @@
 /**
  * Deletes the blobs that no stored definition names, and that no upload has asked for in a day.
+ * A transfer goes a day after its last upload, like a blob that nothing names.
  * Only uploads add to the store, so their clients start this, and an idle cluster pays nothing.
  */
 
@@ -7,7 +8,7 @@ import { builtInNames } from "../../api/built-ins.ts";
 import { linesOf } from "../../backup/lines.ts";
 import { EXPORT_END, type FrameworkRecord } from "../../ports/built-in.ts";
 import type { Cluster } from "../../ports/ports.ts";
-import { type BlobBucket, deleteBelow, HOUR_MS, pagesOf, shortDigest } from "./store.ts";
+import { type BlobBucket, deleteBelow, HOUR_MS, pagesOf, shortDigest, TRANSFER } from "./store.ts";
 
 const KEPT_MS = 25 * HOUR_MS;
 /** Each takes four subrequests. The next call deletes the rest. */
@@ -30,7 +31,8 @@ export async function pruneBlobs(
     for (const object of page) {
       const [, role, digest] = object.key.split("/");
       if (digest === undefined) continue;
-      const short = shortDigest(digest);
+      // A client chooses a transfer's ID, which may end like the digest of a blob.
+      const short = digest.startsWith(TRANSFER) ? digest : shortDigest(digest);
       prefixes.set(`${role}/${short}`, `${id}/${role}/${digest}/`);
       if (!named.has(short) && !isWithin(KEPT_MS, object)) continue;
       const layers = object.customMetadata?.layers?.split(",") ?? [];

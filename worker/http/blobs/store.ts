@@ -4,6 +4,7 @@
  *   CLUSTER/ROLE/BLOB_DIGEST/PART_DIGEST   a gzipped part, which R2 has verified
  *   CLUSTER/ROLE/BLOB_DIGEST/index         the order of the parts
  *   CLUSTER/ROLE/BLOB_DIGEST/step-LIST     how far a commit of the parts with this hash has come
+ *   CLUSTER/ROLE/transfer-ID/part-NAME     a part of a transfer, which is not a blob
  *
  * 1. A blob exists only if its index does, which is written last and deleted first.
  * 2. An index is written only if its parts give the blob's digest, so nobody can replace content.
@@ -54,6 +55,8 @@ declare const process: {
   getBuiltinModule(name: "node:zlib"): { gunzipSync(data: Uint8Array, how: object): Uint8Array };
 };
 
+/** No digest starts with this, so the keys of transfers and blobs never meet. */
+export const TRANSFER = "transfer-";
 export const HOUR_MS = 3_600_000;
 /** R2's limit. */
 const DELETED_AT_ONCE = 1_000;

@@ -1,7 +1,7 @@
 /**
  * Built images and large files. Callers upload to the roles in which they may run tasks, and only
- * agents and exports download. The master authorizes each request, but no content passes a Durable
- * Object.
+ * agents and exports download blobs; `transfers.ts` has the data that callers may read back. The
+ * master authorizes each request, but no content passes a Durable Object.
  */
 
 import * as v from "valibot";
@@ -10,7 +10,7 @@ import type { ErrorAnswer } from "../../api/answer.ts";
 import { defaultRoleOf, mayUseRole } from "../../api/authorizer.ts";
 import { blobErrors } from "../../api/blob-errors.ts";
 import { edgeErrors } from "../../api/edge-errors.ts";
-import { type Identity, isTenant, rolesProblem } from "../../api/identity.ts";
+import { isTenant, rolesProblem } from "../../api/identity.ts";
 import { masterEndpoints } from "../../api/master-endpoints.ts";
 import { refusedCall } from "../../api/master-errors.ts";
 import { anyText } from "../../api/parameters.ts";
@@ -47,9 +47,10 @@ const COMMIT = v.object({
   inSteps: v.optional(v.boolean()),
 });
 
-interface Upload {
+export interface Upload {
   readonly bucket: BlobBucket;
-  readonly caller: Identity;
+  /** Operators have no limit, so that an import always fits. */
+  readonly hasLimit: boolean;
   readonly role: string;
 }
 
@@ -138,21 +139,20 @@ export async function uploadMetrics(context: EdgeContext): Promise<[string, numb
     .map(([role, percent]) => [UPLOAD_METRICS + role, percent]);
 }
 
-/** Operators have no limit, so that an import always fits. */
-async function limitError(
+export async function limitError(
   context: EdgeContext,
-  { bucket, caller, role }: Upload,
+  { bucket, hasLimit, role }: Upload,
   bytes: number,
 ): Promise<ErrorAnswer | undefined> {
   const { uploadLimit, entry, nowMs } = context.var;
   const fits = () => uploadLimit.admits({ bucket, id: entry.id, nowMs }, role, bytes);
-  if (!isTenant(caller) || (await fits())) return undefined;
+  if (!hasLimit || (await fits())) return undefined;
   // A client prunes only after an upload has succeeded.
   if ((await prune(context, bucket)) > 0 && (await fits())) return undefined;
   return blobErrors.UPLOAD_LIMIT_REACHED(topRoleOf(role), formatBytes(uploadLimit.bytes));
 }
 
-async function prune(context: EdgeContext, bucket: BlobBucket): Promise<number> {
+export async function prune(context: EdgeContext, bucket: BlobBucket): Promise<number> {
   const { entry, cluster, nowMs, uploadLimit } = context.var;
   const deleted = await pruneBlobs(bucket, { id: entry.id, cluster, nowMs });
   if (deleted > 0) await uploadLimit.refresh({ bucket, id: entry.id, nowMs });
@@ -168,11 +168,15 @@ async function readBlob(context: EdgeContext, given: unknown): Promise<Checked<R
   const { part = "index", ...name } = query.value;
   const body = await new StoredBlob(blobs, { ...name, cluster: entry.id }).read(part);
   if (body === undefined) return err(blobErrors.BLOB_NOT_FOUND(name.digest, name.role));
-  const headers = { "Content-Type": "application/octet-stream", ...NO_STORE };
-  return ok(new Response(body, { headers }));
+  return ok(download(body));
 }
 
-async function asUploader<T>(
+export function download(body: ReadableStream): Response {
+  const headers = { "Content-Type": "application/octet-stream", ...NO_STORE };
+  return new Response(body, { headers });
+}
+
+export async function asUploader<T>(
   { req, var: { cluster, principal, blobs, entry } }: EdgeContext,
   query: Checked<OfRole>,
   handle: (blobOf: (digest: string) => StoredBlob, upload: Upload) => Promise<T>,
@@ -188,10 +192,13 @@ async function asUploader<T>(
   if (!mayUseRole(caller.value, role)) return blobErrors.BLOB_ROLE_DENIED(role);
   if (blobs === undefined) return blobErrors.NO_BLOB_STORE();
   const blobOf = (each: string) => new StoredBlob(blobs, { cluster: entry.id, role, digest: each });
-  // R2 also throws when two uploads write one key within a second.
-  return await handle(blobOf, { bucket: blobs, caller: caller.value, role }).catch((cause) =>
-    blobErrors.BLOB_STORE_FAILED(String(cause)),
-  );
+  const upload = { bucket: blobs, hasLimit: isTenant(caller.value), role };
+  return await handle(blobOf, upload).catch(storeError);
+}
+
+/** R2 also throws when two uploads write one key within a second. */
+export function storeError(cause: unknown): ErrorAnswer {
+  return blobErrors.BLOB_STORE_FAILED(String(cause));
 }
 
 async function readValid<T>(context: EdgeContext, schema: v.GenericSchema<T>): Promise<Checked<T>> {
@@ -200,7 +207,7 @@ async function readValid<T>(context: EdgeContext, schema: v.GenericSchema<T>): P
   return json.ok ? valid(schema, json.value) : json;
 }
 
-function valid<T>(schema: v.GenericSchema<T>, given: unknown): Checked<T> {
+export function valid<T>(schema: v.GenericSchema<T>, given: unknown): Checked<T> {
   const parsed = v.safeParse(schema, given, { abortEarly: true });
   if (parsed.success) return ok(parsed.output);
   const [issue] = parsed.issues;

@@ -1,6 +1,14 @@
 /** The routes that operate a cluster. `contract.ts` explains the entries. */
 
-import type { BlobCommit, MissingBlob, OfBlob, OfRole, UnfinishedCommit } from "../blobs.ts";
+import type {
+  BlobCommit,
+  MissingBlob,
+  OfBlob,
+  OfRole,
+  OfTransfer,
+  OfTransferPart,
+  UnfinishedCommit,
+} from "../blobs.ts";
 import type { FleetList, FleetOrders, FleetSync } from "../fleets.ts";
 import type * as link from "../link/messages.ts";
 import type { ProbeQuery, ProbeResult } from "../probe.ts";
@@ -131,6 +139,12 @@ export interface ClusterRoutes {
     query: OfBlob & { readonly part?: string | undefined };
     file: "application/octet-stream";
   };
+  /** Store up to 8,000,000 bytes for a framework's executors, until the transfer is idle for a day */
+  "PUT /transfers": { query: OfTransferPart; upload: "application/octet-stream" };
+  /** Download a part of a transfer */
+  "GET /transfers": { query: OfTransferPart; file: "application/octet-stream" };
+  /** Delete a part of a transfer; without `part`, all of its parts */
+  "DELETE /transfers": { query: OfTransfer & { readonly part?: string | undefined } };
   /** List fleets, with each machine and the reason for its state */
   "GET /fleets": { response: FleetList };
   /** Report a runner's fleets, and get the machines that it must start and stop */
