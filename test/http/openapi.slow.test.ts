@@ -366,6 +366,11 @@ async function blobs(checker: OpenApiChecker) {
   const part = await operator.blobs.read({ digest, part: digestOf(data), signal });
   expect(Buffer.from(await part.arrayBuffer())).toEqual(data);
   await operator.blobs.prune({ signal });
+  const transfer = { id: "0".repeat(32), part: "a", signal };
+  await operator.blobs.putTransfer(data, transfer);
+  const read = await operator.blobs.readTransfer(transfer);
+  expect(Buffer.from(await read.arrayBuffer())).toEqual(data);
+  await operator.blobs.deleteTransfer(transfer);
 }
 
 /** The two redirects are for browsers, so they have paths in the SDK and no methods. */

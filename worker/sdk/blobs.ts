@@ -1,6 +1,13 @@
 /** Uploads image layers and large files. Use it as `operator.blobs`. */
 
-import type { BlobContents, MissingBlob, OfBlob, OfRole } from "../protocol/blobs.ts";
+import type {
+  BlobContents,
+  MissingBlob,
+  OfBlob,
+  OfRole,
+  OfTransfer,
+  OfTransferPart,
+} from "../protocol/blobs.ts";
 import type { CallOptions } from "./master-client.ts";
 import { RouteGroup } from "./routes.ts";
 
@@ -40,5 +47,20 @@ export class Blobs extends RouteGroup {
   /** Deletes the blobs that no definition names and that no `check` has kept in the last day. */
   async prune(options: OfRole & Slow): Promise<{ readonly deleted: number }> {
     return JSON.parse(await (await this.routes.open("POST /blobs/prune", options)).text());
+  }
+
+  /** Stores a part of a transfer. */
+  async putTransfer(data: Uint8Array<ArrayBuffer>, options: OfTransferPart & Slow): Promise<void> {
+    await (await this.routes.open("PUT /transfers", options, data)).text();
+  }
+
+  /** Returns a part of a transfer. */
+  readTransfer(options: OfTransferPart & Slow): Promise<Response> {
+    return this.routes.open("GET /transfers", options);
+  }
+
+  /** Deletes a part or, without `part`, the whole transfer. */
+  async deleteTransfer(options: OfTransfer & { part?: string | undefined } & Slow): Promise<void> {
+    await (await this.routes.open("DELETE /transfers", options)).text();
   }
 }

@@ -9,6 +9,8 @@ import { type BlobBucket, pagesOf } from "./store.ts";
 
 const MEASURED_MS = 60_000;
 const REPORTED_PERCENT = 80;
+/** R2 rejects two writes of one key within this time. */
+const WRITE_INTERVAL_MS = 1_000;
 
 interface Store {
   readonly bucket: BlobBucket;
@@ -57,13 +59,17 @@ export class UploadLimit {
       await this.#report(store, team, (await this.#measure(store, team)).bytes);
   }
 
-  /** Call it after a transfer was deleted. That is frequent, so only a nearly full team is listed. */
+  /** Transfers are deleted often, so this measures only a team that is reported as nearly full. */
   async noteDeletion(store: Store, role: string): Promise<void> {
     const team = topRoleOf(role);
     const known = this.#totals.get(`${store.id}/${team}`);
     if (known) known.isTooHigh = true;
     if (!(await nearlyFullRoles(store)).has(team)) return;
-    await this.#report(store, team, (await this.#measure(store, team)).bytes);
+    const report = async () => this.#report(store, team, (await this.#measure(store, team)).bytes);
+    if (await report()) return;
+    // The team's last upload may have just written the report, and no later one may correct it.
+    await new Promise((resolve) => setTimeout(resolve, WRITE_INTERVAL_MS));
+    await report();
   }
 
   async #measure({ bucket, id, nowMs }: Store, team: string): Promise<Total> {
@@ -82,17 +88,18 @@ export class UploadLimit {
     return percent >= REPORTED_PERCENT ? percent : undefined;
   }
 
-  async #report(store: Store, team: string, bytes: number): Promise<void> {
+  /** False if the write has failed. The next measurement repeats it. */
+  async #report(store: Store, team: string, bytes: number): Promise<boolean> {
     const [roles, percent] = [await nearlyFullRoles(store), this.#percentOf(bytes)];
-    if (roles.get(team) === percent) return;
+    if (roles.get(team) === percent) return true;
     if (percent === undefined) roles.delete(team);
     else roles.set(team, percent);
-    // R2 rejects two writes of one key within a second. The next measurement repeats this one.
-    await store.bucket.put(reportKey(store.id), JSON.stringify([...roles])).catch(() => {});
+    const written = store.bucket.put(reportKey(store.id), JSON.stringify([...roles]));
+    return await written.then(() => true).catch(() => false);
   }
 }
 
-/** The percentage of the limit that each such role has used, as of its last upload or a prune. */
+/** The percentage of the limit that each such role has used, as of its last upload or deletion. */
 export async function nearlyFullRoles({ bucket, id }: Store): Promise<Map<string, number>> {
   return new Map(JSON.parse((await (await bucket.get(reportKey(id)))?.text()) ?? "[]"));
 }

@@ -139,7 +139,7 @@ export interface ClusterRoutes {
     query: OfBlob & { readonly part?: string | undefined };
     file: "application/octet-stream";
   };
-  /** Store up to 8,000,000 bytes for a framework's executors, until the transfer is idle for a day */
+  /** Store up to 8,000,000 bytes of a transfer: temporary data for a framework's executors */
   "PUT /transfers": { query: OfTransferPart; upload: "application/octet-stream" };
   /** Download a part of a transfer */
   "GET /transfers": { query: OfTransferPart; file: "application/octet-stream" };
