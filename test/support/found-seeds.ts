@@ -290,6 +290,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 210695, bug: "the judge took an exit during a notice for the end of a run" },
     { seed: 210568, bug: "a large claim lost contests to tasks that a smaller one then reclaimed" },
     { seed: 214026, bug: "a claim preempted while a contest offered its client enough room" },
+    { seed: 214913, bug: "a job preempted for quota that was kept for a service's next instance" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },

@@ -25,7 +25,7 @@ import { type Candidate, excessOf, type Members, rowsOf, spareUnits } from "./ca
 import { keptFrom } from "./kept-quota.ts";
 import { Fitter } from "./openings.ts";
 import { isWithinGuarantee } from "./queue.ts";
-import { meteredOf, yieldsQuota } from "./quota.ts";
+import { yieldsQuota } from "./quota.ts";
 import { leavesSetAside, setAsideIn } from "./set-aside.ts";
 import { chooseByTeam, countIn } from "./team-choice.ts";
 
@@ -120,9 +120,10 @@ export function leftByLimit(
       (key) => !isAwaited(key) && !isGrown(key) && isLeft(state, claim, key, horizon),
     ),
   ].reduce(addQuantities);
+  // A claim that catches up holds for more than is awaited, and the rest of its quota stays kept.
   const countedFor = (key: string): Quantities =>
     isAwaited(key)
-      ? meteredOf(state, state.index.holdsOfClaim(key))
+      ? awaitedBeside(state, claim, (_, other) => other === key)
       : countedIn(state, byClaim.get(key) ?? []);
   const limits = state.tables.role.get(top)?.quota?.limits ?? {};
   const byLimit: Record<string, number> = {};
