@@ -1,9 +1,10 @@
 /** The agent's requests for executors' transfers, against a scripted control plane. */
 import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
-import { Readable } from "node:stream";
+import { PassThrough, Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
+import { answerTransfer } from "../../../agent/api/executor-transfers.ts";
 import { transfersThrough } from "../../../agent/host/link/transfers.ts";
 import { Outward } from "../../../agent/http-client/outward.ts";
 import { Secret } from "../../../worker/std/secret.ts";
@@ -23,8 +24,12 @@ async function linkTo(listener: RequestListener) {
     const first = await send({ token: new Secret("old") });
     return first.error?.status === 401 ? await send({ token: new Secret("new") }) : first;
   };
-  const pass = transfersThrough({ master, outward, headers: new Map() }, { withFreshToken });
-  return { gone, pass: (upload?: object) => pass({ query, upload, signal: gone.signal }) };
+  const passTransfer = transfersThrough(
+    { master, outward, headers: new Map() },
+    { withFreshToken },
+  );
+  const pass = (upload?: object) => passTransfer({ query, upload, signal: gone.signal });
+  return { gone, pass, passTransfer };
 }
 
 test("a download is repeated with a new token, but an upload, whose body is spent, is not", async () => {
@@ -61,7 +66,25 @@ test("an upload is read no faster than it is sent, and ends when its executor le
   expect((await passed).error).toMatchObject({ code: "UNREACHABLE" });
 });
 
-test("a connection that breaks is an error value", async () => {
-  const { pass } = await linkTo(({ socket }) => socket.destroy());
-  expect((await pass()).error).toEqual({ code: "UNREACHABLE", errno: "ECONNRESET" });
+test("if the connection breaks in an upload, the executor can finish it and read why", async () => {
+  const { passTransfer } = await linkTo(({ socket }) => socket.destroy());
+  const ids = { frameworkId: "f", executorId: "e", containerId: "c" };
+  const state = {
+    executor: new Map([["c", { ...ids, process: {}, stage: "RUNNING" }]]),
+    run: new Map([["t", { containerId: "t", parentId: "c", stage: { state: "ENTRUSTED" } }]]),
+    launchedTasks: new Map([["t", { resources: [{ allocation_info: { role: "red" } }] }]]),
+  };
+  const incoming = new PassThrough();
+  incoming.write("a");
+  const answer = await answerTransfer(
+    { state, passTransfer, isTokenOptional: true },
+    {
+      method: "PUT",
+      header: (name) => (name === "content-length" ? "2" : undefined),
+      query: { framework: "f", executor: "e" },
+      incoming,
+    },
+  );
+  expect(answer).toMatchObject({ status: 503, headers: { "Rimrock-Error": "TRANSFER_FAILED" } });
+  await once(incoming.end("b"), "end");
 });
