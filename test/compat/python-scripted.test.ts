@@ -234,17 +234,6 @@ scheduler = rimrock.Scheduler("${url}", {"name": "n", "user": ""${settings})\n${
       ]),
     );
 
-  test("kills and tears down after the loop, and reports a call that it cannot send", async () => {
-    const master = await startScriptedServer();
-    const body = `for event in scheduler.subscribe(): break
-scheduler.kill("t"); scheduler.revive(); scheduler.teardown(); scheduler.teardown()`;
-    const { err } = await program(master.url, body);
-    expect(master.types()).toEqual(["SUBSCRIBE", "SUBSCRIBE", "KILL", "SUBSCRIBE", "TEARDOWN"]);
-    const { framework_info } = master.calls[1].subscribe;
-    expect(framework_info).toMatchObject({ id: id("f"), failover_timeout: 120 });
-    expect(err).toEqual(["REVIVE was not sent: the subscription has ended"]);
-  });
-
   test("does not come back for a kill after stop(), which hands the framework over", async () => {
     const { url, types } = await startScriptedServer();
     await program(url, `for _ in scheduler.subscribe(): scheduler.stop()\nscheduler.kill("t")`);

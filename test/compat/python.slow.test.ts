@@ -171,6 +171,34 @@ describe.skipIf(needs.missing)(needs.title("the Python package"), () => {
     expect(await late.failure()).toMatch(/^1 FRAMEWORK_REMOVED/);
   });
 
+  test("a late kill or teardown leaves a successor alone, and works without one", async () => {
+    const out = await runInstalled(`import time, rimrock
+url = "http://127.0.0.1:5050"
+api = rimrock.Client(url).api
+def start(**more):
+    scheduler = rimrock.Scheduler(url, {"name": "late", "user": "", **more})
+    events = scheduler.subscribe()
+    next(it for it in events if it["type"] == "SUBSCRIBED")
+    return scheduler, events
+def frameworks():
+    listed = api.call("POST", "/api/v1", None, {"type": "GET_FRAMEWORKS"})["get_frameworks"]
+    return [it["connected"] for it in listed.get("frameworks", [])]
+first, events = start()
+events.close()
+second, events = start(id={"value": first.framework_id})
+for late in (lambda: first.kill("t"), first.teardown):
+    try: late()
+    except rimrock.RimrockError as error: print(error.code)
+second.revive().wait()
+events.close()
+while frameworks() != [False]: time.sleep(0.1)
+second.kill("t")
+second.teardown()
+first.teardown()
+print(frameworks())`);
+    expect(out).toEqual(["FAILED_OVER", "FAILED_OVER", "[]"]);
+  });
+
   test("a password works, and a refused token or role ends the loop", async () => {
     await startPuppet(url, { env: LOGIN }).nth("SUBSCRIBED");
     const wrong = startPuppet(url, { env, options: { token: "wrong" } });

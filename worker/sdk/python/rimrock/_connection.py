@@ -93,14 +93,28 @@ class Connection:
         return self.is_closed and self.was_subscribed and not self._end
 
     def send_alone(self, call: bytes, subscribe: bytes) -> None:
-        """Sends one call on a stream of its own, in a single attempt."""
+        """Sends one call after `close`, in a single attempt, unless a successor is connected."""
+        # Subscribing would displace a successor. The response to a call with the old stream's ID
+        # shows whether there is one: 400 if there is, and 403 if the framework is disconnected.
+        try:
+            if self._stream:
+                return self._post(self._stream, call)
+        except RimrockError as error:
+            if error.code != "NOT_SUBSCRIBED":
+                raise
+            if error.status == 400 and "cannot be found" not in error.message:
+                message = "the call was not sent: another scheduler has taken over the framework"
+                raise RimrockError("FAILED_OVER", message) from error
         with closing(Stream(self.endpoint, subscribe)) as stream:
-            events = stream.events()
+            self._stream, events = stream, stream.events()
             first = next(events)
             if first.get("type") == "ERROR":
                 raise event_error(first["error"]["message"], was_subscribed=False)
-            with closing(Client(self.endpoint, stream.url)) as client:
-                client.post(call, stream.headers)
+            self._post(stream, call)
+
+    def _post(self, stream: Stream, call: bytes) -> None:
+        with closing(Client(self.endpoint, stream.url)) as client:
+            client.post(call, stream.headers)
 
     def raise_failure(self) -> None:
         if self.failures:

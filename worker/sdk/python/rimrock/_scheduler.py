@@ -107,7 +107,7 @@ class Scheduler:
         After `timeout` seconds without an event, it yields a TIMEOUT event. Leaving the loop
         disconnects, except in a `with` statement. After that, `kill`, `shutdown` and `teardown`
         connect once more and wait for the response, and other calls log that they were not sent.
-        After `stop`, only `teardown` does that.
+        After `stop`, only `teardown` does that. They raise FAILED_OVER if a successor is connected.
         """
         connection = self._connection
         connection.start()
