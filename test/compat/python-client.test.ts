@@ -146,6 +146,66 @@ test("`submit` repeats its key after a lost response, and kills the run at Ctrl-
   expect(submitting.err.at(-1)).toBe("KeyboardInterrupt");
 });
 
+/** Serves the run `r`. After its first `responses`, every response hangs, or trickles for ever. */
+async function stallingServer(run: object, responses: number, stall: "hangs" | "trickles") {
+  let count = 0;
+  const info = { id: "r", state: "RUNNING", role: "*", ...run };
+  const server = createServer((_, response) => {
+    if (++count <= responses) return void response.end(JSON.stringify(info));
+    if (stall === "hangs") return;
+    const timer = setInterval(() => response.write(" "), 100);
+    response.on("close", () => clearInterval(timer));
+  });
+  await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
+  onTestFinished(() => server.close().closeAllConnections());
+  const env = { HOME: "", RIMROCK_MASTER: `127.0.0.1:${server.address().port}` };
+  return { env, count: () => count };
+}
+
+const FAILED = { state: "FAILED", ended: "now", tasks: [{ id: "r", state: "X", exitCode: 1 }] };
+const TIMEOUT = "TimeoutError run r is still RUNNING after 0.5 s";
+
+test.each([
+  ["the status", "hangs", {}, 1, TIMEOUT],
+  ["the status", "trickles", {}, 1, TIMEOUT],
+  ["the event stream", "hangs", {}, 2, TIMEOUT],
+  ["the log", "hangs", FAILED, 2, "RunFailedError run r ended as FAILED: no reason given"],
+] as const)("`wait` keeps its timeout if %s %s", async (_, stall, run, responses, expected) => {
+  const { env } = await stallingServer(run, responses, stall);
+  const script = `import rimrock, signal
+run = rimrock.Client().get("r")
+signal.alarm(8)
+try: run.wait(0.5)
+except Exception as error: print(type(error).__name__, error)`;
+  expect((await succeed(python(["-c", script], env))).out).toEqual([expected]);
+});
+
+test("`wait` with a timeout of 0 still asks whether the run has ended", async () => {
+  const { env } = await stallingServer({ state: "FINISHED", ended: "now" }, 2, "hangs");
+  await succeed(python(["-c", "import rimrock; rimrock.Client().get('r').wait(0)"], env));
+});
+
+test("Ctrl-C in `wait` gives up on a kill that hangs, and names the command", async () => {
+  const { env, count } = await stallingServer({}, 1, "hangs");
+  const script = `import rimrock, signal
+rimrock._client_run._STOP_SECONDS = 1
+signal.alarm(15)
+rimrock.Client().submit("true").wait()`;
+  const waiting = python(["-c", script], env);
+  await expect.poll(count, { timeout: 15_000 }).toBe(2);
+  waiting.child.kill("SIGINT");
+  await waiting.ended;
+  expect(textOf(waiting)).toMatch(/could not kill.*rimrock runs kill r.*KeyboardInterrupt$/s);
+});
+
+test("a client and a run describe themselves without a request or a token", async () => {
+  const { env, count } = await stallingServer({}, 1, "hangs");
+  const script = "import rimrock; it = rimrock.Client(token='hidden'); print([it, it.get('r')])";
+  const { out } = await succeed(python(["-c", script], env));
+  expect(out).toEqual([`[<Client http://${env.RIMROCK_MASTER}>, <Run r RUNNING>]`]);
+  expect(count()).toBe(1);
+});
+
 test("the options of `submit` are the fields of a run", async () => {
   const script = "import rimrock; print(*rimrock.RunOptions.__annotations__)";
   const [names] = (await succeed(python(["-c", script]))).out;

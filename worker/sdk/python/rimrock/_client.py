@@ -95,6 +95,9 @@ class Client:
     ) -> None:
         self.api = Api(connect(master, context, cluster, token))
 
+    def __repr__(self) -> str:
+        return f"<Client {self.api.endpoint.url}>"
+
     def submit(
         self,
         command: str | Sequence[str] | None = None,
@@ -133,12 +136,14 @@ class Client:
                     Run(self.api, self.api.call("POST", "/runs", query, definition)).kill()
             raise
 
-    def executor(self, **options: Unpack[PoolOptions]) -> PoolExecutor:
+    def executor(
+        self, max_workers: int | None = None, **options: Unpack[PoolOptions]
+    ) -> PoolExecutor:
         """Returns a `concurrent.futures.Executor` that runs Python functions on the cluster.
 
         `help(rimrock.PoolExecutor)` explains the options.
         """
-        return PoolExecutor(self.api, **options)
+        return PoolExecutor(self.api, max_workers, **options)
 
     def get(self, run: str | int) -> Run:
         """Returns an existing run, by its ID or number."""

@@ -6,7 +6,9 @@ import math
 import threading
 import time
 from collections.abc import Iterator
+from concurrent.futures import Future, wait
 from contextlib import suppress
+from functools import partial
 from typing import Any, Callable, Literal, TypeVar
 
 from ._api import Api
@@ -24,6 +26,8 @@ _PATIENCE_SECONDS = 30
 _STOP_SECONDS = 10
 # Three missed heartbeats.
 _SILENCE_SECONDS = 45
+# A request may outlast a deadline by this much, so that `wait(0)` gets a response.
+_REQUEST_SECONDS_MIN = 1
 
 
 class RunFailedError(Exception):
@@ -70,14 +74,17 @@ class Run:
         seconds it raises TimeoutError, and the run continues. Ctrl-C kills a run from `submit`,
         and waits up to 10 s for its end, or until a second Ctrl-C. A run from `get` continues.
         """
+        deadline = time.monotonic() + (math.inf if timeout is None else timeout)
         try:
-            self._await_end(math.inf if timeout is None else timeout)
+            self._await_end(deadline)
+        except TimeoutError:
+            raise TimeoutError(f"run {self.id} is still {self.state} after {timeout:g} s") from None
         except KeyboardInterrupt:
             if self._is_own:
                 self._stop()
             raise
         if check and self.state != "FINISHED":
-            raise self._failure()
+            raise self._failure(deadline)
         return self
 
     def kill(self) -> Run:
@@ -174,32 +181,32 @@ class Run:
                 may_write = query.get("follow") and not has_ended
                 patience.pause(error, math.inf if may_write else seconds)
 
-    def _await_end(self, seconds: float) -> None:
-        deadline = time.monotonic() + seconds
+    def _await_end(self, deadline: float) -> None:
         patience = _Patience()
         while True:
             try:
-                if self._has_ended():
+                if self._has_ended(deadline):
                     return
                 if time.monotonic() < deadline:
                     for name, event in self._events(deadline):
                         patience = _Patience()
                         # The run may have ended before the stream was ready.
                         is_news = name is None and event["definition"]["id"] == self.id
-                        if (is_news or name == "ready") and self._has_ended():
+                        if (is_news or name == "ready") and self._has_ended(deadline):
                             return
             except RimrockError as error:
                 patience.pause(error, math.inf, deadline)
             if time.monotonic() >= deadline:
-                raise TimeoutError(f"run {self.id} is still {self.state} after {seconds:g} s")
+                raise TimeoutError
 
-    def _has_ended(self) -> bool:
-        self.info = self._api.call("GET", self._path)
+    def _has_ended(self, deadline: float) -> bool:
+        self.info = _before(deadline, lambda: self._api.call("GET", self._path))
         return "ended" in self.info
 
     def _events(self, deadline: float) -> Iterator[tuple[str | None, Any]]:
         query = {"types": "run.finished,run.failed,run.killed", "role": self.info["role"]}
-        with self._api.stream("GET", "/events", query, silence=_SILENCE_SECONDS) as body:
+        connect = partial(self._api.stream, "GET", "/events", query, silence=_SILENCE_SECONDS)
+        with _before(deadline, connect) as body:
             left = min(deadline - time.monotonic(), threading.TIMEOUT_MAX)
             timer = threading.Timer(left, body.interrupt)
             timer.daemon = True
@@ -215,12 +222,12 @@ class Run:
     def _stop(self) -> None:
         _log.warning("killing run %s; press Ctrl-C again to exit without waiting", self.id)
         try:
-            self._kill(_STOP_SECONDS)
-        except RimrockError as error:
+            _before(time.monotonic() + _STOP_SECONDS, lambda: self._kill(_STOP_SECONDS))
+        except (RimrockError, TimeoutError) as error:
             _log.warning("could not kill the run (%s); use: rimrock runs kill %s", error, self.id)
             return
         with suppress(TimeoutError, RimrockError):
-            self._await_end(_STOP_SECONDS)
+            self._await_end(time.monotonic() + _STOP_SECONDS)
 
     def _failed_task(self) -> dict[str, Any]:
         """A failure counts before the kills that it has caused."""
@@ -229,14 +236,15 @@ class Run:
         failed: dict[str, Any] = min(bad, key=lambda it: it["state"] == "TASK_KILLED", default={})
         return failed
 
-    def _failure(self) -> RunFailedError:
+    def _failure(self, deadline: float) -> RunFailedError:
         text = f"run {self.id} ended as {self.state}: {self.info.get('message', 'no reason given')}"
         if task := self._failed_task():
             name = task["id"].rpartition(".")[2] if "parentContainerId" in task else None
             query = {"instance": task.get("instance"), "task": name, "stream": "stderr", "tail": 20}
             # The failure matters more than its log.
-            with suppress(RimrockError):
-                text += "\n" + b"".join(self._read(query, 0)).decode(errors="replace")
+            with suppress(RimrockError, TimeoutError):
+                tail = _before(deadline, lambda: b"".join(self._read(query, 0)))
+                text += "\n" + tail.decode(errors="replace")
         error = RunFailedError(text.rstrip())
         error.run = self
         return error
@@ -263,6 +271,28 @@ class _Patience:
             _log.warning("%s; retrying", error)
         delay = max(0.05 * 2 ** min(self._failures, 5), error.retry_after_seconds)
         time.sleep(max(0, min(delay, seconds, deadline - now)))
+
+
+def _before(deadline: float, request: Callable[[], _T]) -> _T:
+    """Raises TimeoutError at the deadline, and leaves the request to end on its own thread.
+
+    A socket's timeout would not cover a response that trickles, a DNS lookup, or a token's renewal.
+    """
+    seconds = max(deadline - time.monotonic(), _REQUEST_SECONDS_MIN)
+    if seconds > threading.TIMEOUT_MAX:
+        return request()
+    outcome: Future[_T] = Future()
+
+    def run() -> None:
+        try:
+            outcome.set_result(request())
+        except BaseException as error:  # noqa: BLE001 (The caller raises it.)
+            outcome.set_exception(error)
+
+    threading.Thread(target=run, name="rimrock", daemon=True).start()
+    if not wait([outcome], seconds).done:
+        raise TimeoutError("the cluster did not respond in time")
+    return outcome.result()
 
 
 def patiently(call: Callable[[], _T], seconds: float = math.inf) -> _T:
