@@ -230,6 +230,12 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "agent/publish/build/",
     "worker/http/blobs/",
   ],
+  "e2e/tasks/python-needs": [
+    "worker/sdk/python/",
+    "worker/sdk/run-task.ts",
+    "agent/host/shared-directories.ts",
+    "test/compat/python/",
+  ],
   "e2e/tasks/python-pool-faults": [
     "worker/sdk/python/",
     "worker/core/claim/",

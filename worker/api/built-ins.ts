@@ -6,7 +6,10 @@ import { builtInPrincipal } from "../protocol/built-in-principal.ts";
 export const builtInNames = ["services", "runs", "jobs"] as const;
 export type BuiltInName = (typeof builtInNames)[number];
 
-/** Starts the name of the framework that `rimrock run` registers when it needs no queue. */
+/**
+ * Starts the name of the framework that `rimrock run` registers when it needs no queue. A Python
+ * executor takes such a name too, so that its workers get the shared directories.
+ */
 export const DIRECT_RUN_PREFIX = "rimrock run ";
 
 const frameworkNames: Readonly<Record<BuiltInName, string>> = {

@@ -60,6 +60,7 @@ class Needs:
         paths = [it["container_path"] for it in self._volumes()]
         if repeated := [it for it in paths if paths.count(it) > 1]:
             raise ValueError(f"volumes and secret_files use the path {repeated[0]!r} twice")
+        # These raise now what they would otherwise raise at the first launch.
         self._variables()
         if self.image_secret is not None:
             _secret(self.image_secret)
@@ -95,10 +96,13 @@ class Needs:
         volumes = self._volumes()
         # A secret's file in the sandbox is the only volume that needs no mount.
         has_mounts = any("host_path" in it or it["container_path"][0] == "/" for it in volumes)
-        has_secrets = self.secrets or self.secret_files or self.image_secret
-        runtime = ["images"] if self.image else ["cgroups"] if has_mounts else []
-        is_secret = has_secrets or any("source" in it for it in volumes)
-        return ["mesos", *runtime, *(["secrets"] if is_secret else [])]
+        needed = {
+            "images": self.image,
+            "blobs": (self.image or "").startswith("rimrock.internal/build@"),
+            "cgroups": has_mounts and not self.image,
+            "secrets": self.secrets or self.image_secret or any("source" in it for it in volumes),
+        }
+        return ["mesos", *(name for name, is_needed in needed.items() if is_needed)]
 
     def _constraints(self) -> list[m.AttributeConstraint]:
         found: list[m.AttributeConstraint] = []
@@ -149,9 +153,10 @@ def _long_form(given: str | Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _volume(given: dict[str, Any]) -> m.Volume:
+    secret = _secret(given["secret"]) if "secret" in given else None
     if all(it and isinstance(it, str) for it in given.values()):
-        if given.keys() == {"secret", "path"}:
-            source: m.VolumeSource = {"type": "SECRET", "secret": _secret(given["secret"])}
+        if secret and given.keys() == {"secret", "path"}:
+            source: m.VolumeSource = {"type": "SECRET", "secret": secret}
             return {"container_path": given["path"], "mode": "RO", "source": source}
         host, mode = given.get("hostPath", ""), given.get("mode", "RW").upper()
         has_fields = given.keys() - {"mode"} == {"hostPath", "containerPath"}
