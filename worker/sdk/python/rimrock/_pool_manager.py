@@ -4,17 +4,16 @@
 # 2. The manager's thread owns the workers and completes the futures. It never waits for a request.
 from __future__ import annotations
 
-import math
-import pickle
 import sys
 import threading
 import time
 from collections import OrderedDict, deque
-from concurrent.futures import BrokenExecutor, CancelledError, Future
+from concurrent.futures import BrokenExecutor, CancelledError
 from contextlib import suppress
-from dataclasses import dataclass, field
+from contextvars import copy_context
 from functools import partial
-from typing import Any, Literal
+from itertools import islice
+from typing import Any, Callable, Literal
 from uuid import uuid4
 
 from . import messages as m
@@ -22,17 +21,20 @@ from ._api import Api
 from ._connection import log
 from ._error import RimrockError
 from ._pool_channel import Channel
-from ._pool_launch import Launch
+from ._pool_exchange import RECORDS, PoolBucket
+from ._pool_future import CALLS_MAX, Call
+from ._pool_launch import Launch, Setup
+from ._pool_parts import Parts
+from ._pool_peer import Peer
 from ._reconciliation import is_terminal
 from ._resources import take_resources
 from ._scheduler import Scheduler
 
 _TRIES = 3
 _IDLE_SECONDS = 10.0
-# A worker gets about this much work in advance, so that it is busy while messages travel.
-_AHEAD_SECONDS = 1.0
-_AHEAD_CALLS_MAX = 4096
 _AHEAD_BYTES_MAX = 2 << 20
+# Without a bucket, each large part on its way has up to 1 MiB in the master's memory.
+_TRAVELING_PARTS_MAX = 6
 _END_SECONDS = 5.0
 # An agent on which a worker cannot start is avoided. If none has worked yet, the pool fails once
 # so many agents are, or no other has had room for a while.
@@ -42,46 +44,11 @@ _OTHER_AGENT_SECONDS = 2.0
 _EXPLAIN_SECONDS = 5.0
 
 
-class RemoteTraceback(Exception):
-    """The `__cause__` of an exception from a worker."""
-
-
-@dataclass(eq=False)
-class Call:
-    id: int
-    future: Future[Any]
-    function: bytes
-    arguments: bytes
-    crashes: int = 0
-    #: The most calls that its worker may have. It shrinks until a call that kills workers is alone.
-    max_calls: int = _AHEAD_CALLS_MAX
-
-
-@dataclass(eq=False)
-class _Worker:
-    id: str
-    agent_id: m.AgentID
-    hostname: str
-    channel: Channel
-    state: Literal["STARTING", "READY", "LEAVING"] = "STARTING"
-    ready_at: float = 0.0
-    busy_at: float = 0.0
-    crashed_at: float = -math.inf
-    calls: dict[int, Call] = field(default_factory=dict)
-    function: bytes = b""
-    max_calls: int = _AHEAD_CALLS_MAX
-    #: The recent mean duration of its calls, and how many calls it has been measured on.
-    call_seconds: float = 0.0
-    measured: int = 0
-
-    def window(self) -> int:
-        ahead = round(_AHEAD_SECONDS / max(self.call_seconds, 1e-6))
-        return min(1 + min(ahead, 8 * self.measured), self.max_calls)
-
-
 class Manager:
-    def __init__(self, api: Api, launch: Launch) -> None:
-        self._api, self._launch = api, launch
+    def __init__(self, api: Api, launch: Launch, setup: Setup, parts: Parts) -> None:
+        self._api, self._launch, self._setup, self._parts = api, launch, setup, parts
+        #: That of the last `submit`. A notebook shows what is printed in it below that cell.
+        self.context = copy_context()
         #: Guards `queue`, and the changes of `state` and `failure`. It is reentrant, because
         #: the garbage collector may cancel the futures of an abandoned `map` at any point.
         self.lock = threading.RLock()
@@ -93,7 +60,11 @@ class Manager:
         self.has_news, self.has_started = threading.Event(), threading.Event()
         self._has_ended, self.has_stopped = threading.Event(), threading.Event()
         self._events: deque[m.SchedulerEvent] = deque()
-        self._workers: dict[str, _Worker] = {}
+        self._stops: deque[Callable[[Call], bool]] = deque()
+        self._bucket = PoolBucket(api, launch.role, self.has_news)
+        self._has_explained_speed = False
+        self._stepped_at = time.time()
+        self._workers: dict[str, Peer] = {}
         self._prefix = f"{launch.name}-{uuid4().hex[:6]}"
         self._launched = 0
         self._has_worked = False
@@ -117,9 +88,29 @@ class Manager:
         self.has_news.set()
         self.has_started.set()
 
+    def drain(self) -> None:
+        """The pool ends once its calls have."""
+        with self.lock:
+            if self.state == "OPEN":
+                self.state = "DRAINING"
+        self.has_news.set()
+
+    def stop(self, is_meant: Callable[[Call], bool]) -> None:
+        """Cancels these calls, also if they are running."""
+        self._stops.append(is_meant)
+        self.has_news.set()
+
+    def summary(self) -> str:
+        workers = list(self._workers.values())
+        counts = (len(workers), sum(len(it.calls) for it in workers), len(self.queue))
+        state = "broken" if self.failure else "open" if self.state == "OPEN" else "shut down"
+        return "{}, {}: {} workers, {} calls running, {} queued".format(
+            self._prefix, state, *counts
+        )
+
     def _new_scheduler(self) -> Scheduler:
         framework: m.FrameworkInfo = {
-            "name": self._prefix,
+            "name": self._launch.needs.framework_name(self._prefix),
             "user": "",
             "roles": [self._launch.role],
             "capabilities": [{"type": "MULTI_ROLE"}, {"type": "RESERVATION_REFINEMENT"}],
@@ -168,9 +159,12 @@ class Manager:
         if self._framework_id:
             with suppress(RimrockError):
                 self._scheduler.teardown()
+        # If this fails, the cluster deletes what is left after a day.
+        with suppress(RimrockError):
+            self._bucket.empty()
 
-    def _reason(self, workers: list[_Worker]) -> str:
-        if starting := [it for it in workers if it.state == "STARTING"]:
+    def _reason(self, workers: list[Peer]) -> str:
+        if starting := [it for it in workers if it.is_starting()]:
             return f"task {starting[0].id} is still starting on {starting[0].hostname}"
         try:
             listed = self._api.call("GET", "/claims", {"framework": self._scheduler.framework_id})
@@ -185,7 +179,7 @@ class Manager:
             # Workers that quit by themselves are listed as finished, instead of killed.
             deadline = time.monotonic() + _END_SECONDS
             while self.state == "DRAINING" and time.monotonic() < deadline:
-                if all(it.state == "STARTING" for it in self._workers.values()):
+                if all(it.is_starting() for it in self._workers.values()):
                     break
                 self._step()
         except BaseException as error:
@@ -199,6 +193,7 @@ class Manager:
                 log.warning("%d calls have failed: %s", len(self.queue), self.failure)
             while call := self._next_call(max_calls=0):
                 call.future.set_exception(BrokenExecutor(self.failure))
+            self._bucket.close()
             self._has_ended.set()
             self._watcher.join(_END_SECONDS)
             self._scheduler.stop()
@@ -211,6 +206,9 @@ class Manager:
         self.has_news.wait(0.1 if self._workers or self.queue else None)
         self.has_news.clear()
         now = time.monotonic()
+        self._notice_sleep()
+        while self._stops:
+            self._stop(self._stops.popleft())
         offers: list[m.Offer] = []
         for _ in range(len(self._events)):
             event = self._events.popleft()
@@ -218,6 +216,7 @@ class Manager:
                 offers += event["offers"]
             else:
                 self._handle(event, now)
+        self._exchange_parts()
         if not self._is_connected or self.state == "ABORTED":
             return
         self._deal(now)
@@ -236,6 +235,55 @@ class Manager:
                 worker.channel.flush(now)
         # What arrives during this pause shares messages.
         time.sleep(0.002)
+
+    def _notice_sleep(self) -> None:
+        # The monotonic clock stands still while a laptop sleeps.
+        before, self._stepped_at = self._stepped_at, time.time()
+        seconds, most = self._stepped_at - before, self._launch.silence_seconds
+        busy = [it for it in self._workers.values() if it.calls]
+        for worker in self._workers.values() if seconds > most * 5 / 6 else []:
+            worker.was_abandoned = True
+        if busy and seconds > most * 5 / 6:
+            log.warning(
+                "this program was asleep or suspended for %.0f s. Workers end after %.0f s without "
+                "it, and their calls start again. To allow for longer, raise `silence_seconds`",
+                *(seconds, most),
+            )
+
+    def _stop(self, is_meant: Callable[[Call], bool]) -> None:
+        # Only its agent can end all processes that a call has started.
+        for worker in [
+            it for it in self._workers.values() if any(map(is_meant, it.calls.values()))
+        ]:
+            self._scheduler.kill(worker.id)
+            self._remove(worker)
+        with self.lock:
+            calls = [it for it in list(self.queue.values()) if is_meant(it)]
+            running = [it for it in calls if it.future.running() and self.queue.pop(it.id)]
+        for call in running:
+            call.future.set_exception(CancelledError("the call was interrupted"))
+        for call in calls:
+            call.future.cancel()
+
+    def _exchange_parts(self) -> None:
+        self._bucket.poll()
+        workers = list(self._workers.values())
+        sending = sum(len(it.channel.unconfirmed) > _AHEAD_BYTES_MAX // 8 for it in workers)
+        receiving = sum(len(it.exchange.wanted) for it in workers)
+        for worker in workers:
+            worker.complete_results()
+            if sending < _TRAVELING_PARTS_MAX:
+                sending += worker.exchange.send_next()
+            for key in islice(worker.unrequested_parts(), max(0, _TRAVELING_PARTS_MAX - receiving)):
+                worker.exchange.want(key)
+                receiving += 1
+        if self._bucket.problem:
+            self._explain_speed(self._bucket.problem)
+
+    def _explain_speed(self, problem: str) -> None:
+        if not self._has_explained_speed:
+            self._has_explained_speed = True
+            log.warning("large data travels slowly, because the bucket cannot be used: %s", problem)
 
     def _handle(self, event: m.SchedulerEvent, now: float) -> None:
         if event["type"] == "SUBSCRIBED":
@@ -264,27 +312,37 @@ class Manager:
             if worker and is_terminal(status["state"]):
                 is_crash = status["state"] in ("TASK_FAILED", "TASK_ERROR")
                 cause = status.get("message", status["state"])
-                if is_crash and worker.state == "STARTING":
-                    self._fail_start(worker, cause, now)
+                if is_crash and worker.is_starting():
+                    has_run = status.get("reason") == "REASON_EXECUTOR_TERMINATED"
+                    may_lack_python = has_run and worker.state == "STARTING"
+                    self._fail_start(worker, self._hinted(cause) if may_lack_python else cause, now)
                 else:
                     # The agent ends a task soon after one of its processes ran out of memory.
                     is_blamed = now - worker.crashed_at < _END_SECONDS
                     self._lose(worker, cause, is_crash=is_crash and not is_blamed)
 
-    def _receive(self, worker: _Worker, kind: str, fields: list[Any], now: float) -> None:
-        if kind == "READY" and fields[0] != sys.version_info[:2]:
-            kind, fields = "START_FAILED", ["It has Python {}.{}".format(*fields[0])]
-        if kind == "START_FAILED":
+    def _receive(self, worker: Peer, kind: str, fields: list[Any], now: float) -> None:
+        if kind == "HELLO" and fields[0] != sys.version_info[:2]:
+            kind, fields = "START_FAILED", [self._hinted("It has Python {}.{}".format(*fields[0]))]
+        if kind == "DONE":
+            self._has_worked = True
+            worker.done(*fields)
+        elif kind in RECORDS:
+            worker.exchange.receive(kind, *fields)
+        elif kind == "OUTPUT":
+            self.context.copy().run(worker.print, *fields)
+        elif kind == "NO_BUCKET":
+            self._explain_speed(f"on {worker.hostname}: {fields[0]}")
+        elif kind == "START_FAILED":
             self._scheduler.shutdown(worker.agent_id, worker.id)
             self._fail_start(worker, fields[0], now)
+        elif kind == "HELLO":
+            worker.state = "PREPARING"
+            worker.channel.put("SETUP", {**self._setup.settings, "bucket": self._bucket.id})
         elif kind == "READY":
             worker.state, worker.ready_at, worker.busy_at = "READY", now, now
-            worker.channel.put("FILES", *self._launch.archives)
-        elif kind == "DONE":
-            self._has_worked = True
-            worker.measured += 1
-            worker.call_seconds += (fields[1] - worker.call_seconds) / min(worker.measured, 8)
-            _complete(worker.calls.pop(fields[0]).future, *fields[2:])
+        elif kind == "BROKEN":
+            self.fail(f"the initializer has failed on worker {worker.id}:\n{fields[1].rstrip()}")
         elif kind == "CRASHED":
             worker.crashed_at = now
             self._blame(worker.calls.pop(fields[0]), worker, fields[1])
@@ -298,24 +356,18 @@ class Manager:
         workers = [it for it in self._workers.values() if it.state != "LEAVING"]
         total = self._count_calls()
         for worker in sorted(workers, key=lambda it: len(it.calls)):
-            if worker.state == "STARTING":
+            if worker.is_starting():
                 continue
-            if not worker.function and len(worker.channel.unconfirmed) >= _AHEAD_BYTES_MAX:
-                # It still receives `files`, which is no idle time.
-                worker.ready_at = worker.busy_at = now
             is_expired = now - worker.ready_at > self._launch.worker_seconds and worker.function
             if not worker.calls:
-                worker.max_calls = _AHEAD_CALLS_MAX
+                worker.max_calls = CALLS_MAX
             while (
                 not is_expired
                 and len(worker.calls) < min(worker.window(), total / len(workers))
                 and len(worker.channel.unconfirmed) < _AHEAD_BYTES_MAX
                 and (call := self._next_call(max_calls=len(worker.calls) + 1))
             ):
-                function = None if call.function == worker.function else call.function
-                worker.channel.put("CALL", call.id, function, call.arguments)
-                worker.calls[call.id], worker.function = call, call.function
-                worker.max_calls = min(worker.max_calls, call.max_calls)
+                worker.send(call)
             is_over = self.state == "DRAINING" and not total
             if worker.calls:
                 worker.busy_at = now
@@ -355,9 +407,7 @@ class Manager:
             (self._scheduler.revive if count else self._scheduler.suppress)()
 
     def _launch_on(self, offer: m.Offer, now: float) -> bool:
-        # Only the master knows which agents can run images.
-        is_unsure = self._launch.image and "claim_id" not in offer.get("rimrock_terms", {})
-        if is_unsure or offer["agent_id"]["value"] in self._avoided:
+        if not self._launch.needs.accepts(offer) or offer["agent_id"]["value"] in self._avoided:
             return False
         tasks, rest, agent_id = [], offer.get("resources", []), offer["agent_id"]
         while self._count_wanted() and (fit := take_resources(rest, self._launch.resources)):
@@ -365,18 +415,23 @@ class Manager:
             task_id, rest = f"{self._prefix}.{self._launched}", fit.rest
             send = partial(self._scheduler.message, agent_id, task_id)
             channel = Channel(send, self._launch.silence_seconds, now)
-            self._workers[task_id] = _Worker(task_id, agent_id, offer["hostname"], channel)
+            self._workers[task_id] = Peer(task_id, offer, channel, self._bucket, self._parts)
             tasks.append(self._launch.task(task_id, fit.taken))
         if tasks:
             self._scheduler.launch(offer, tasks)
         return bool(tasks)
 
-    def _fail_start(self, worker: _Worker, cause: str, now: float) -> None:
+    def _hinted(self, cause: str) -> str:
+        return (
+            f"{cause.rstrip('.')}. Workers need Python {sys.version_info[0]}.{sys.version_info[1]}, "
+            f"like this program, as '{self._launch.python}'; set `python` or `image`"
+        )
+
+    def _fail_start(self, worker: Peer, cause: str, now: float) -> None:
         self._remove(worker)
         message = (
             f"worker {worker.id} cannot start on {worker.hostname}: {cause.rstrip('.')}. "
-            f"Workers need Python {sys.version_info[0]}.{sys.version_info[1]}, like this program, "
-            f"as '{self._launch.python}'; set `python` or `image`. See: rimrock logs {worker.id}"
+            f"See: rimrock logs {worker.id}"
         )
         if worker.agent_id["value"] not in self._avoided:
             log.warning("%s", message)
@@ -388,15 +443,15 @@ class Manager:
         failed_at, message = max(self._avoided.values())
         is_stuck = self.queue and not self._workers and now - failed_at > _OTHER_AGENT_SECONDS
         is_hopeless = len(self._avoided) >= _AVOIDED_MAX and all(
-            it.state == "STARTING" for it in self._workers.values()
+            it.is_starting() for it in self._workers.values()
         )
         if not self._has_worked and (is_stuck or is_hopeless):
             self.fail(message)
         self._avoided = {k: it for k, it in self._avoided.items() if now - it[0] < _AVOID_SECONDS}
 
-    def _lose(self, worker: _Worker, cause: str, *, is_crash: bool) -> None:
+    def _lose(self, worker: Peer, cause: str, *, is_crash: bool) -> None:
         count = len(worker.calls)
-        if count:
+        if count and not worker.was_abandoned:
             log.warning("worker %s was lost with %d calls: %s", worker.id, count, cause)
         if is_crash and count == 1:
             self._blame(worker.calls.popitem()[1], worker, cause)
@@ -405,12 +460,12 @@ class Manager:
                 call.max_calls = max(1, count // 8)
         self._remove(worker)
 
-    def _remove(self, worker: _Worker) -> None:
+    def _remove(self, worker: Peer) -> None:
         del self._workers[worker.id]
         for call in reversed(worker.calls.values()):
             self._requeue(call)
 
-    def _blame(self, call: Call, worker: _Worker, cause: str) -> None:
+    def _blame(self, call: Call, worker: Peer, cause: str) -> None:
         call.crashes += 1
         if call.crashes < _TRIES:
             return self._requeue(call)
@@ -421,20 +476,3 @@ class Manager:
         with self.lock:
             self.queue[call.id] = call
             self.queue.move_to_end(call.id, last=False)
-
-
-def _complete(future: Future[Any], pickled: bytes, traceback: str | None) -> None:
-    try:
-        value = pickle.loads(pickled)
-        if traceback is not None and not isinstance(value, BaseException):
-            raise TypeError("it is not an exception")
-    except BaseException as error:  # noqa: BLE001 (The future gets it.)
-        if traceback is None:
-            return future.set_exception(error)
-        summary = traceback.rstrip().rpartition("\n")[2]
-        value = RuntimeError(f"the call raised an exception that cannot be pickled: {summary}")
-    if traceback is None:
-        return future.set_result(value)
-    # An exception that is a frozen dataclass rejects an assignment.
-    BaseException.__setattr__(value, "__cause__", RemoteTraceback(f'\n"""\n{traceback}"""'))
-    future.set_exception(value)
