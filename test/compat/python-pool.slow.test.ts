@@ -1,4 +1,5 @@
 /** `Client.executor` of the Python package. The assertions are in python/pool.py. */
+import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { Operator } from "../../worker/sdk/index.ts";
 import { endEverything, rimrock, startProcess, succeed, textOf } from "../e2e/harness.ts";
@@ -12,12 +13,13 @@ const needs = requirement("python-venv");
 let url: string;
 let python: string;
 
-const run = (name: string) =>
-  succeed(startProcess(python, [POOL_PROGRAMS, name], { env: { RIMROCK_MASTER: url } }));
+const run = (...args: string[]) =>
+  succeed(startProcess(python, [POOL_PROGRAMS, ...args], { env: { RIMROCK_MASTER: url } }));
 
 describe.skipIf(needs.missing)(needs.title("a Python executor"), () => {
   beforeAll(async () => {
-    [{ url }, python] = await Promise.all([createClusterWithAgent(), installWithExecutor()]);
+    const installed = installWithExecutor(["joblib==1.6.0"]);
+    [{ url }, python] = await Promise.all([createClusterWithAgent(), installed]);
   }, 300_000);
   afterAll(endEverything);
 
@@ -27,7 +29,8 @@ describe.skipIf(needs.missing)(needs.title("a Python executor"), () => {
   });
 
   test("finishes its calls at the program's exit, and leaves a log and no framework", async () => {
-    const [task = ""] = (await run("unclosed")).out;
+    const [printed, task = ""] = (await run("unclosed")).out;
+    expect(printed).toBe("noise");
     expect(textOf(await succeed(rimrock(["logs", task, "--master", url])))).toContain("noise");
     const { get_frameworks } = await new Operator({ master: url }).ask({ type: "GET_FRAMEWORKS" });
     expect(get_frameworks?.frameworks ?? []).toEqual([]);
@@ -37,6 +40,52 @@ describe.skipIf(needs.missing)(needs.title("a Python executor"), () => {
     test("cancels at a shutdown also the calls that a worker has got in advance", async () => {
       await run("canceled");
     });
+
+  test("keeps a worker's globals until the program changes them", async () => {
+    await run("globals_persist");
+  });
+
+  test("sends the local modules that calls import, and reports an edit until its reload", async () => {
+    await run("modules");
+  });
+
+  test("installs packages, and has the program's environment on a local cluster", async () => {
+    const wheels = join(python, "../../wheels");
+    await succeed(startProcess(python, ["-m", "pip", "download", "-d", wheels, "six==1.16.0"]));
+    await run("packages");
+  });
+
+  test("sends data that calls share once, through the bucket", async () => {
+    expect((await run("large_data")).err).toEqual([]);
+  });
+
+  test.each(["program", "worker"])("warns once if the %s cannot use the bucket", async (who) => {
+    const { err } = await run("large_data", who);
+    expect(err).toEqual([expect.stringContaining("large data travels slowly")]);
+  });
+
+  if (runsAllCases)
+    test("bounds the memory and the disk that different large arguments take", async () => {
+      await run("different_data");
+    });
+
+  test("stops its calls at an interrupt, and then takes new ones", async () => {
+    await run("interrupted");
+  });
+
+  test("prints a call's output before its result, and says when it omits some", async () => {
+    const { out, err } = await run("printing");
+    expect([out.slice(0, 2), err]).toEqual([["from a program", "after the call"], ["to stderr"]]);
+    expect(out.join("\n")).toContain("é\n[Output may be missing. See: rimrock logs pool-");
+  });
+
+  test("ends its threads once the program has dropped it", async () => {
+    await run("abandoned");
+  });
+
+  test("runs joblib's batches, and stops the others if one fails", async () => {
+    await run("with_joblib");
+  });
 
   test("runs the guide's example", async () => {
     const [example] = blocksOf("docs/guides/python-client.md", "python").filter((it) =>

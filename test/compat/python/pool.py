@@ -1,18 +1,23 @@
 """Programs that use `Client.executor`. The first argument names one, and the rest are its own."""
 
+import importlib
 import logging
 import os
 import random
+import re
 import signal
 import sys
 import tempfile
 import threading
 import time
-from concurrent.futures import BrokenExecutor, TimeoutError, as_completed, wait
+from concurrent.futures import BrokenExecutor, CancelledError, TimeoutError, as_completed, wait
 from dataclasses import dataclass
+from functools import lru_cache
 from pathlib import Path
+from resource import RUSAGE_SELF, getrusage
 from types import SimpleNamespace
 from unittest import TestCase
+from zlib import crc32
 
 import rimrock
 
@@ -51,9 +56,8 @@ def fail_with(make):
 def usual():
     folder = Path(tempfile.mkdtemp())
     (folder / "sent.py").write_text("def double(x): return 2 * x")
-    (folder / "unsent.py").write_text("def double(x): return 2 * x")
     sys.path.append(str(folder))
-    sent, unsent = __import__("sent"), __import__("unsent")
+    sent = __import__("sent")
     with executor(files=[folder / "sent.py"], env={"COLOR": "red"}) as pool:
 
         def result(*call):
@@ -79,12 +83,12 @@ def usual():
             result(threading.Lock)
         with raises(TypeError, "pickle"):
             result(id, threading.Lock())
-        with raises(ModuleNotFoundError, "'unsent' on the worker. Send it with"):
-            result(unsent.double, 1)
-        with raises(ValueError, "result takes 65.0 MiB, and the limit is 64 MiB"):
-            result(bytes, 65 << 20)
-        with raises(ValueError, "call takes 65.0 MiB"):
-            result(len, bytes(65 << 20))
+        with raises(ModuleNotFoundError, "'absent' on the worker. Install it with"):
+            result(__import__, "absent")
+        with raises(ValueError, "result takes 1025 MiB, and the limit is 1024 MiB"):
+            result(bytes, 1025 << 20)
+        with raises(ValueError, "call takes 1025 MiB"):
+            result(len, bytes(1025 << 20))
 
         futures = [pool.submit(lambda n: os._exit(7) if n == 50 else n, n) for n in range(100)]
         with raises(RuntimeError, "crashed its worker 3 times. Its process exited with 7"):
@@ -96,6 +100,220 @@ def usual():
     assert last.result(0)
     with raises(RuntimeError, "after shutdown"):
         pool.submit(int)
+
+
+model = None
+loads = []
+rate = 1
+table = {}
+MISSING = object()
+lock = threading.Lock()
+
+
+class Node:
+    def __init__(self, parent=None):
+        self.parent = parent
+
+
+root = Node()
+leaves = [Node(root)]
+
+
+def load(name):
+    global model
+    model = name
+
+
+def predict(_):
+    loads.append(None)
+    return model, rate, len(loads)
+
+
+def is_missing(value=MISSING):
+    return value is MISSING
+
+
+@lru_cache(maxsize=None)
+def fibonacci(n):
+    return n if n < 2 else fibonacci(n - 1) + fibonacci(n - 2)
+
+
+class Counted:
+    """Counts how often it is pickled here, and unpickled on a worker."""
+
+    def __reduce__(self):
+        os.environ["PICKLED"] = os.getenv("PICKLED", "") + "x"
+        return os.system, ("printf x >>loaded",)
+
+
+def globals_persist():
+    global rate
+    with executor(max_workers=1, mem="512M", initializer=load, initargs=["weights"]) as pool:
+
+        def result(*call):
+            return pool.submit(*call).result()
+
+        assert list(pool.map(predict, range(3))) == [("weights", 1, n) for n in (1, 2, 3)]
+        # Each call sees the value at its submission, and the worker keeps the other globals.
+        futures = [pool.submit(predict, rate := n) for n in (2, 3)]
+        assert [it.result() for it in futures] == [("weights", 2, 4), ("weights", 3, 5)]
+        assert result(is_missing) and result(lambda: leaves[0].parent is root)
+        assert result(fibonacci, 80) == 23416728348467685
+        assert result(lambda: fibonacci.cache_info().currsize) == 81
+        # An argument is a copy, also if a global has the same object.
+        assert [result(lambda it: it.append(0) or len(it), leaves) for _ in "ab"] == [2, 2]
+        method = Node.__init__
+        assert type(result(Node)) is Node and Node.__init__ is method
+        with raises(TypeError, "in the global 'lock'. Create it on the workers"):
+            result(lambda: lock.locked())
+
+        table.update({str(n): [n] for n in range(300_000)}, counted=Counted())
+        futures = [pool.submit(lambda key: table[key], str(n)) for n in range(100)]
+        assert [it.result() for it in futures] == [[n] for n in range(100)]
+        assert len(os.environ["PICKLED"]) < 10 and result(Path("loaded").read_text) == "x"
+        table["1"] = "changed"
+        assert result(lambda key: table[key], "1") == "changed"
+
+    with executor(max_workers=1, max_tasks_per_child=2, initializer=load, initargs=[0]) as pool:
+        assert [it[::2] for it in pool.map(predict, range(3))] == [(0, 1), (0, 2), (0, 1)]
+    with executor(initializer=int, initargs=["x"]) as pool:
+        with raises(BrokenExecutor, "(?s)initializer has failed.*invalid literal"):
+            pool.submit(int).result()
+
+
+def modules():
+    """The workers cannot read the folder, or find other content there."""
+    folder = Path(tempfile.mkdtemp())
+    (folder / "shapes").mkdir()
+    files = {
+        "helpers.py": "from shapes.sizes import size\ndef version(): return 1, size()",
+        "shapes/__init__.py": "",
+        "shapes/size.txt": "7",
+        "shapes/sizes.py": "def size(): return open(__file__[:-4] + '.txt').read()",
+        "lazy.py": "value = 3",
+        "unused.py": "key = 'secret'",
+    }
+    for name, text in files.items():
+        (folder / name).write_text(text)
+    sys.path.append(str(folder))
+    sys.dont_write_bytecode = True
+    helpers, _ = __import__("helpers"), __import__("unused")
+
+    def import_lazily():
+        import lazy
+
+        return lazy.value
+
+    with executor(max_workers=1) as pool, TestCase().assertLogs("rimrock") as logged:
+        futures = [pool.submit(helpers.version), pool.submit(import_lazily)]
+        (folder / "helpers.py").write_text(files["helpers.py"].replace("1,", "2,"))
+        (folder / "shapes/size.txt").write_text("8")
+        (folder / "lazy.py").unlink()
+        assert [it.result() for it in futures] == [(1, "7"), 3]
+        assert not pool.submit(os.path.exists, "unused.py").result()
+        assert pool.submit(helpers.version).result() == (1, "8")
+        importlib.reload(helpers)
+        assert pool.submit(helpers.version).result() == (2, "8")
+    assert len(logged.output) == 1 and "importlib.reload(helpers)" in logged.output[0]
+
+
+def packages():
+    wheel = next(Path(sys.executable).parent.parent.glob("wheels/*.whl"))
+    with executor(pip=["--no-index", wheel.name], files=[wheel]) as pool:
+        assert pool.submit(lambda: __import__("six").__version__).result() == "1.16.0"
+    with executor(pip=["--no-index", "absent"]) as pool:
+        with raises(BrokenExecutor, "pip has failed: ERROR: No matching distribution"):
+            pool.submit(int).result()
+    # On a local cluster, workers have this program's environment.
+    with executor(python=None) as pool:
+        assert pool.submit(lambda: sys.prefix).result() == sys.prefix
+
+
+def large_data(problem=""):
+    from rimrock._pool_exchange import Exchange
+
+    asked, receive = [], Exchange.receive
+    Exchange.receive = lambda *args: asked.append(args[1:3]) or receive(*args)
+    data, rows = bytearray(os.urandom(9 << 20)), [{"id": n} for n in range(300_000)]
+    with executor(mem="512M", max_workers=1) as pool:
+        if problem == "program":
+            pool._manager._bucket._path = "/absent"
+        elif problem == "worker":
+            pool._manager._bucket.id = "invalid"
+
+        def call(name, data, rows):
+            data[0] ^= 1
+            return len(name), crc32(data), len(rows)
+
+        before = getrusage(RUSAGE_SELF).ru_maxrss
+        futures = [pool.submit(call, "x" * n, data, rows) for n in range(30)]
+        assert getrusage(RUSAGE_SELF).ru_maxrss - before < 100 << 10
+        # A call has the data as it was at its submission.
+        data[0] ^= 1
+        assert [it.result() for it in futures] == [(n, crc32(data), 300_000) for n in range(30)]
+        wanted = [key for kind, key in asked if kind == "WANT"]
+        assert len(set(wanted)) < 10 and (problem or len(wanted) == len(set(wanted))), wanted
+        assert pool.submit(lambda it: it[::-1], data).result() == data[::-1]
+        assert ("STORED" in dict(asked)) == (not problem)
+
+
+def different_data():
+    """More than the program keeps in memory, and more than a worker keeps on disk."""
+    with executor(max_workers=1) as pool:
+        before = getrusage(RUSAGE_SELF).ru_maxrss
+        futures = [pool.submit(crc32, bytearray([n]) * 4_000_000) for n in range(150)]
+        assert getrusage(RUSAGE_SELF).ru_maxrss - before < 250 << 10
+        assert [it.result() for it in futures] == [
+            crc32(bytes([n]) * 4_000_000) for n in range(150)
+        ]
+        assert len(pool.submit(os.listdir, ".rimrock-parts").result()) < 140
+
+
+def interrupted():
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    with executor(max_workers=1) as pool:
+        for wait_for in (lambda it: it[1].result(), wait, lambda it: list(as_completed(it))):
+            futures = [pool.submit(time.sleep, 600) for _ in range(3)]
+            while not futures[0].running():
+                time.sleep(0.05)
+            threading.Timer(0.3, signal.pthread_kill, [threading.get_ident(), 2]).start()
+            with raises(KeyboardInterrupt, ""):
+                wait_for(futures)
+            assert pool.submit(abs, -1).result(30) == 1
+            for future in futures:
+                with raises(CancelledError, ""):
+                    future.result(0)
+        # A call's own KeyboardInterrupt stops nothing.
+        first, second = pool.submit(fail_with, KeyboardInterrupt), pool.submit(task_id, 0.5)
+        with raises(KeyboardInterrupt, ""):
+            first.result()
+        assert second.result()
+
+
+def printing():
+    with executor(max_workers=1) as pool:
+        pool.submit(os.system, "echo from a program; echo to stderr >&2").result()
+        print("after the call", flush=True)
+        pool.submit(print, "é" * 2_000_000).result()
+        assert re.fullmatch(r"<rimrock.PoolExecutor pool-\w+, open: 1 workers, .*>", repr(pool))
+        assert pool.submit(os.getenv, "OMP_NUM_THREADS").result() == "1"
+
+
+def abandoned():
+    future = executor().submit(task_id, 0.5)
+    assert future.result()
+    while threading.active_count() > 1:
+        time.sleep(0.1)
+
+
+def with_joblib():
+    from joblib import Parallel, delayed
+
+    with executor(python=None, mem="256M") as pool, pool.joblib():
+        assert all(it.startswith("pool-") for it in Parallel()(delayed(task_id)() for _ in "abc"))
+        with raises(OwnError, ""):
+            Parallel()([delayed(fail_with)(OwnError), delayed(time.sleep)(600)])
+        assert Parallel()(delayed(abs)(-n) for n in range(500)) == list(range(500))
 
 
 def canceled():
@@ -110,8 +328,9 @@ def canceled():
 
 
 def without_workers():
-    for options in ({"max_workers": 0}, {"mem": "much"}, {"cpus": -1}):
-        with raises(ValueError, f"{next(iter(options))} must be"):
+    sizes = ({"max_workers": 0}, {"mem": "much"}, {"cpus": -1}, {"max_tasks_per_child": 0})
+    for options in (*sizes, {"pip": "numpy"}, {"initializer": 1}):
+        with raises((ValueError, TypeError), f"{next(iter(options))} must be"):
             executor(**options)
     warned = threading.Event()
     logging.getLogger("rimrock").addFilter(lambda it: "waiting" not in it.msg or not warned.set())

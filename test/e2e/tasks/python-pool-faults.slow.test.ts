@@ -2,7 +2,6 @@
  * `Client.executor` with a team's token under strict isolation, behind TLS and 100 ms of delay.
  * The programs are in python/pool.py.
  */
-import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { type AddressInfo, connect, type Socket } from "node:net";
@@ -14,11 +13,8 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vit
 import { Operator } from "../../../worker/sdk/index.ts";
 import { createTeamToken } from "../../../worker/sdk/team-token.ts";
 import { delayingProxy } from "../../bench/delaying-proxy.ts";
-import {
-  installWithExecutor,
-  POOL_PROGRAMS,
-  SYSTEM_PYTHON,
-} from "../../compat/python/pool-venv.ts";
+import { installWithExecutor, POOL_PROGRAMS } from "../../compat/python/pool-venv.ts";
+import { pythonLayer } from "../../compat/python/python-layer.ts";
 import { makeAuthority } from "../../support/authority.ts";
 import { startImageRegistry } from "../../support/image-registry.ts";
 import { findProcesses } from "../../support/processes.ts";
@@ -117,20 +113,12 @@ async function expectEqualShares(): Promise<void> {
   expect(Math.min(sums.physics, sums.lab) / 30, JSON.stringify(sums)).toBeGreaterThan(1.6);
 }
 
-/** The system's Python with its libraries and a shell, as an image's layer. */
-function pythonLayer(): Buffer {
-  const script = `lib=$(${SYSTEM_PYTHON} -c 'import os; print(os.path.dirname(os.__file__))')
-    needed=$(ldd ${SYSTEM_PYTHON} $lib/lib-dynload/*.so | grep -o '[[:space:]]/[^ ]*' | sort -u)
-    tar -ch --hard-dereference --exclude 'config-*' --exclude __pycache__ /bin/sh ${SYSTEM_PYTHON} $lib $needed`;
-  return execFileSync("sh", ["-c", script], { maxBuffer: 2 ** 28, stdio: "pipe" });
-}
-
 async function awaitNothingLeft(withinMs: number): Promise<void> {
   const left = async () => {
     const { frameworks = [] } =
       (await operator.ask({ type: "GET_FRAMEWORKS" })).get_frameworks ?? {};
     const names = frameworks.map(({ framework_info }) => framework_info.name);
-    return [...workers(), ...names.filter((name) => name.startsWith("pool-"))];
+    return [...workers(), ...names.filter((name) => name.includes("pool-"))];
   };
   await expect.poll(left, { timeout: withinMs, interval: 300 }).toEqual([]);
 }
@@ -190,6 +178,8 @@ describe.skipIf(needs.missing)(
         program.child.kill("SIGCONT"),
       );
       await progress();
+      expect(program.err.join("\n")).toMatch(/this program was asleep or suspended for \d+ s/);
+      expect(program.err.join("\n")).not.toContain("was lost");
       isCut = true;
       for (const socket of sockets) socket.destroy();
       await awaitNothingLeft(20_000).finally(() => {
@@ -201,6 +191,11 @@ describe.skipIf(needs.missing)(
     test.each(["fatal_call", "out_of_memory"])("fails only the future of a %s", async (name) => {
       const { err } = await succeed(start(name));
       expect(err.filter((line) => line.includes("was lost")).length).toBeLessThanOrEqual(8);
+    });
+
+    test.each(["modules", "large_data"])("passes the program %s", async (name) => {
+      const { err } = await succeed(start(name));
+      expect(err.join("\n")).not.toContain("travels slowly");
     });
 
     test("moves calls that are behind a slow one to another worker", async () => {

@@ -57,7 +57,8 @@ class PoolExecutor(Executor):
     `worker_seconds`, a worker finishes its calls, and its successor queues behind other teams.
     Raise that time if a worker takes long to install packages or to load a model. `volumes`,
     `secrets`, `secret_files`, `image_secret`, `user`, `gpu_model` and `gpu_memory` mean what they
-    do for a run. `env` sets variables, and OMP_NUM_THREADS follows `cpus` unless it is among them.
+    do for a run, except that a volume's host path must be absolute. Workers have the agents' shared
+    directories. `env` sets variables, and OMP_NUM_THREADS follows `cpus` unless it is among them.
 
     `python` is the workers' interpreter, on the agents or in `image`, and must have this program's
     minor version. It defaults to this program's own on a local cluster, and to "python3" elsewhere.

@@ -113,12 +113,14 @@ class Manager:
             "name": self._launch.needs.framework_name(self._prefix),
             "user": "",
             "roles": [self._launch.role],
-            "capabilities": [{"type": "MULTI_ROLE"}, {"type": "RESERVATION_REFINEMENT"}],
+            "capabilities": [
+                {"type": "MULTI_ROLE"},
+                {"type": "RESERVATION_REFINEMENT"},
+                {"type": "GPU_RESOURCES"},
+            ],
             "checkpoint": True,
             "failover_timeout": self._launch.silence_seconds,
         }
-        if "gpus" in self._launch.resources:
-            framework["capabilities"].append({"type": "GPU_RESOURCES"})
         scheduler = Scheduler(self._api.endpoint, framework)
         scheduler.suppress()
         return scheduler
@@ -255,7 +257,9 @@ class Manager:
         for worker in [
             it for it in self._workers.values() if any(map(is_meant, it.calls.values()))
         ]:
-            self._scheduler.kill(worker.id)
+            # If the subscription has ended, so have the workers.
+            with suppress(RimrockError):
+                self._scheduler.kill(worker.id)
             self._remove(worker)
         with self.lock:
             calls = [it for it in list(self.queue.values()) if is_meant(it)]

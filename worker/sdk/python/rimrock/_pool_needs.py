@@ -69,8 +69,10 @@ class Needs:
         return _RUN_PREFIX + prefix
 
     def accepts(self, offer: m.Offer) -> bool:
-        # Only the master knows an agent's abilities, and it checks them for a claim's offers.
-        if self._abilities() != ["mesos"] and "claim_id" not in offer.get("rimrock_terms", {}):
+        # Only the master knows an agent's abilities, and whether work would strand its GPUs.
+        has_gpus = any(it["name"] == "gpus" for it in offer.get("resources", []))
+        needs_plan = self._abilities() != ["mesos"] or (has_gpus and not self.gpus)
+        if needs_plan and "claim_id" not in offer.get("rimrock_terms", {}):
             return False
         found: dict[str, Any] = {it["name"]: it for it in offer.get("attributes", [])}
         model = found.get("gpu.model", {}).get("text", {}).get("value", "")
