@@ -11,7 +11,16 @@ interface Round {
   readonly firstMs: number;
   readonly rate: number;
   readonly percent: number;
+  readonly argumentMs: number;
+  readonly resultMs: number;
+  readonly sharedMs: number;
 }
+
+const DATA_FIGURES = [
+  ["argumentMs", "an argument of 10 MB"],
+  ["resultMs", "a result of 10 MB"],
+  ["sharedMs", "100 calls that share 10 MB"],
+] as const;
 
 export const pythonPool: Benchmark = {
   name: "python-pool",
@@ -46,6 +55,10 @@ export const pythonPool: Benchmark = {
           },
           samples: rounds[system].map(({ percent }) => percent),
         },
+        ...DATA_FIGURES.map(([key, name]) => ({
+          figure: { name: `${system}: ${name}`, unit: "ms" },
+          samples: rounds[system].map((it) => it[key]),
+        })),
       ]);
     } finally {
       await endEverything();

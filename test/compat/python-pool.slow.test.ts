@@ -45,6 +45,10 @@ describe.skipIf(needs.missing)(needs.title("a Python executor"), () => {
     await run("globals_persist");
   });
 
+  test("keeps what globals share, and what the initializer has done to them", async () => {
+    await run("shared_objects");
+  });
+
   test("sends the local modules that calls import, and reports an edit until its reload", async () => {
     await run("modules");
   });

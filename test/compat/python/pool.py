@@ -181,8 +181,82 @@ def globals_persist():
             pool.submit(int).result()
 
 
+@dataclass
+class Settings:
+    model = None
+
+    def get(self):
+        return Settings.model
+
+    class Inner:
+        def get(self):
+            return rate
+
+
+class Plugin:
+    def __init_subclass__(cls):
+        plugins[cls.__name__] = cls
+
+
+plugins = {}
+
+
+class Exporter(Plugin):
+    pass
+
+
+sizes = []
+state = {"sizes": sizes, "model": None, is_missing: "function"}
+seed = 0
+connection = threading.Lock()
+
+
+def prepare():
+    global seed, connection
+    state["model"] = Settings.model = "weights"
+    seed, connection = os.getpid(), "open"
+
+
+def shared_objects():
+    global seed, max
+    with executor(max_workers=1, initializer=prepare) as pool:
+
+        def result(*call):
+            return pool.submit(*call).result()
+
+        assert result(lambda: (state["model"], connection)) == ("weights", "open")
+        assert result(lambda: sizes.append(1) or state["sizes"]) == [1]
+        assert result(lambda: (state["model"], state[is_missing], sizes)) == (
+            "weights",
+            "function",
+            [1],
+        )
+        pid = result(os.getpid)
+        assert result(Settings().get) == result(Settings().get) == "weights"
+        assert result(is_missing, MISSING)
+        assert result(lambda it: type(it) is plugins["Exporter"], Exporter())
+        method = Settings.Inner.get
+        assert result(lambda: Settings.Inner()).get() == rate and Settings.Inner.get is method
+        seed = 1
+        assert result(lambda: seed) == result(os.getpid) == pid
+        max = min
+        assert result(lambda: max(1, 2)) == 1
+        del max
+        assert result(lambda: max(1, 2)) == 2
+
+        futures = [
+            pool.submit(state.update(n=n) or (lambda: (state["model"], state["n"]))) for n in (1, 2)
+        ]
+        assert [it.result() for it in futures] == [("weights", 1), ("weights", 2)]
+        table.update(dict.fromkeys(range(10_000)))
+        futures = [pool.submit(table.update({0: n}) or (lambda: table[0])) for n in range(5)]
+        assert [it.result() for it in futures] == list(range(5))
+        with raises(ModuleNotFoundError, ""):
+            result(fail_with, lambda: ModuleNotFoundError(name="absent"))
+
+
 def modules():
-    """The workers cannot read the folder, or find other content there."""
+    """The edits come before a worker starts, so it must use what the calls bring."""
     folder = Path(tempfile.mkdtemp())
     (folder / "shapes").mkdir()
     files = {
@@ -207,13 +281,22 @@ def modules():
     with executor(max_workers=1) as pool, TestCase().assertLogs("rimrock") as logged:
         futures = [pool.submit(helpers.version), pool.submit(import_lazily)]
         (folder / "helpers.py").write_text(files["helpers.py"].replace("1,", "2,"))
-        (folder / "shapes/size.txt").write_text("8")
         (folder / "lazy.py").unlink()
         assert [it.result() for it in futures] == [(1, "7"), 3]
         assert not pool.submit(os.path.exists, "unused.py").result()
+        (folder / "shapes/size.txt").write_text("8")
+        time.sleep(1)  # Files are checked at most this often.
         assert pool.submit(helpers.version).result() == (1, "8")
         importlib.reload(helpers)
         assert pool.submit(helpers.version).result() == (2, "8")
+
+        def import_late():
+            return importlib.import_module("late").value
+
+        assert isinstance(pool.submit(import_late).exception(), ModuleNotFoundError)
+        (folder / "late.py").write_text("value = 4")
+        importlib.invalidate_caches()
+        assert pool.submit(import_late).result() == 4
     assert len(logged.output) == 1 and "importlib.reload(helpers)" in logged.output[0]
 
 
@@ -309,6 +392,10 @@ def abandoned():
 def with_joblib():
     from joblib import Parallel, delayed
 
+    # scikit-learn sends warning filters, which may name a package that only this program has.
+    with executor() as pool:
+        category = __import__("joblib.memory").memory.JobLibCollisionWarning
+        assert pool.submit(lambda it: it.__name__, category).result() == category.__name__
     with executor(python=None, mem="256M") as pool, pool.joblib():
         assert all(it.startswith("pool-") for it in Parallel()(delayed(task_id)() for _ in "abc"))
         with raises(OwnError, ""):
@@ -329,8 +416,8 @@ def canceled():
 
 def without_workers():
     sizes = ({"max_workers": 0}, {"mem": "much"}, {"cpus": -1}, {"max_tasks_per_child": 0})
-    for options in (*sizes, {"pip": "numpy"}, {"initializer": 1}):
-        with raises((ValueError, TypeError), f"{next(iter(options))} must be"):
+    for options in (*sizes, {"pip": "numpy"}, {"initializer": 1}, {"cpu": 1}):
+        with raises((ValueError, TypeError), f"{next(iter(options))} must be|executor.. got"):
             executor(**options)
     warned = threading.Event()
     logging.getLogger("rimrock").addFilter(lambda it: "waiting" not in it.msg or not warned.set())

@@ -53,8 +53,9 @@ class PoolExecutor(Executor):
     """Runs Python functions on the cluster, like a `ProcessPoolExecutor`. See `Client.executor`.
 
     Each worker is a task that makes one call at a time, with `cpus`, `mem` and `gpus`, in `role`.
-    Up to `max_workers` start while calls are queued, and each exits after 10 idle seconds. After
-    `worker_seconds`, a worker finishes its calls, and its successor queues behind other teams.
+    Up to `max_workers` start while calls are queued, and each exits after 10 idle seconds, or
+    later if it was slow to prepare. After `worker_seconds`, a worker finishes its calls, and its
+    successor queues behind other teams.
     Raise that time if a worker takes long to install packages or to load a model. `volumes`,
     `secrets`, `secret_files`, `image_secret`, `user`, `gpu_model` and `gpu_memory` mean what they
     do for a run, except that a volume's host path must be absolute. Workers have the agents' shared
@@ -66,11 +67,13 @@ class PoolExecutor(Executor):
     into its working directory, which is on `sys.path`.
 
     Calls bring the functions, classes and globals of the script or notebook that they use, and
-    the modules that they import and that are not installed. A worker keeps a global until this
-    program changes it, so a function or the `initializer` can load a model into one. If a
-    dictionary, list or set is large enough to take 10 ms to pickle, a change in it may be seen only
-    after this program has read a result. An edit of a module takes effect with its reload. What a
-    call prints goes to this program, and to its task's log.
+    the modules that they import and that are not installed. An edit of a module takes effect with
+    its reload. A worker keeps a global until this program changes it, so a function can load a
+    model into one. What the `initializer` assigns stays for good, and it runs again if this program
+    changes another global that it uses. `submit` pickles the globals for each call, and `map` only
+    once. But if a dictionary, list or set has 10,000 items, `submit` sees a change inside an item
+    only after this program has read a result. What a call prints goes to this program, and to its
+    task's log.
 
     A pickled call, a result, and `files` may each have 1 GiB. A call runs again if its worker is
     lost. One that crashes its worker three times fails with RuntimeError. If no worker has ever
@@ -109,6 +112,8 @@ class PoolExecutor(Executor):
         except ModuleNotFoundError as error:
             message = "an executor needs cloudpickle. Run: pip install cloudpickle"
             raise ModuleNotFoundError(message, name=error.name) from None
+        for name in needs.keys() - NeedsOptions.__annotations__.keys():
+            raise TypeError(f"executor() got an unexpected keyword argument {name!r}")
         _check_options(pip, initializer, max_tasks_per_child)
         # Dask and other libraries read this attribute of the standard executors.
         self._max_workers = 32 if max_workers is None else max_workers
@@ -147,6 +152,11 @@ class PoolExecutor(Executor):
 
     def __repr__(self) -> str:
         return f"<rimrock.PoolExecutor {self._manager.summary()}>"
+
+    @property
+    def _broken(self) -> str | bool:
+        """As in the standard executors."""
+        return self._manager.failure or False
 
     def submit(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
         manager, packer = self._manager, self._packer

@@ -4,7 +4,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from ._pool_call import PARTS_FOLDER, Wire
+from ._pool_globals import PARTS_FOLDER, Wire
 from ._pool_parts import Part, Segments
 
 # Beyond this, the parts that no waiting call needs are deleted, the least recently used first.

@@ -9,7 +9,7 @@ from contextlib import suppress
 from multiprocessing import Pipe
 from typing import Any
 
-from ._pool_call import Wire
+from ._pool_globals import Wire
 
 
 class Output:
@@ -52,6 +52,9 @@ class Child:
             self._pipe.send((initializer if self.calls == 1 else None, changed, arguments))
             return tuple(self._pipe.recv())
         except (EOFError, OSError):
+            # It closes the pipe just before it exits, and a kill would hide its exit code.
+            with suppress(subprocess.TimeoutExpired):
+                self._process.wait(1)
             code = self.close()
         cause = f"exited with {code}" if code >= 0 else f"got signal {-code}"
         return "CRASHED", f"Its process {cause}{', as when it exceeds `mem`' * (code == -9)}"

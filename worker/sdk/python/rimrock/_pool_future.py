@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, Callable, NamedTuple, TypeVar
 
-from ._pool_call import Wire
+from ._pool_globals import Wire
 from ._pool_parts import Part
 
 T = TypeVar("T")

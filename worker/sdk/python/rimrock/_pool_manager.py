@@ -24,14 +24,13 @@ from ._pool_channel import Channel
 from ._pool_exchange import RECORDS, PoolBucket
 from ._pool_future import CALLS_MAX, Call
 from ._pool_launch import Launch, Setup
-from ._pool_parts import Parts
+from ._pool_parts import LARGE_BYTES, Parts
 from ._pool_peer import Peer
 from ._reconciliation import is_terminal
 from ._resources import take_resources
 from ._scheduler import Scheduler
 
 _TRIES = 3
-_IDLE_SECONDS = 10.0
 _AHEAD_BYTES_MAX = 2 << 20
 # Without a bucket, each large part on its way has up to 1 MiB in the master's memory.
 _TRAVELING_PARTS_MAX = 6
@@ -218,7 +217,7 @@ class Manager:
                 offers += event["offers"]
             else:
                 self._handle(event, now)
-        self._exchange_parts()
+        self._exchange_parts(now)
         if not self._is_connected or self.state == "ABORTED":
             return
         self._deal(now)
@@ -269,11 +268,13 @@ class Manager:
         for call in calls:
             call.future.cancel()
 
-    def _exchange_parts(self) -> None:
+    def _exchange_parts(self, now: float) -> None:
         self._bucket.poll()
         workers = list(self._workers.values())
-        sending = sum(len(it.channel.unconfirmed) > _AHEAD_BYTES_MAX // 8 for it in workers)
-        receiving = sum(len(it.exchange.wanted) for it in workers)
+        # A worker that has become unreachable must not hold up the others' parts.
+        heard = [it for it in workers if now - it.channel.heard_at < _END_SECONDS]
+        sending = sum(len(it.channel.unconfirmed) > LARGE_BYTES for it in heard)
+        receiving = sum(len(it.exchange.wanted) for it in heard)
         for worker in workers:
             worker.complete_results()
             if sending < _TRAVELING_PARTS_MAX:
@@ -341,10 +342,10 @@ class Manager:
             self._scheduler.shutdown(worker.agent_id, worker.id)
             self._fail_start(worker, fields[0], now)
         elif kind == "HELLO":
-            worker.state = "PREPARING"
+            worker.state, worker.busy_at = "PREPARING", now
             worker.channel.put("SETUP", {**self._setup.settings, "bucket": self._bucket.id})
         elif kind == "READY":
-            worker.state, worker.ready_at, worker.busy_at = "READY", now, now
+            worker.become_ready(now, self._launch.worker_seconds)
         elif kind == "BROKEN":
             self.fail(f"the initializer has failed on worker {worker.id}:\n{fields[1].rstrip()}")
         elif kind == "CRASHED":
@@ -375,7 +376,7 @@ class Manager:
             is_over = self.state == "DRAINING" and not total
             if worker.calls:
                 worker.busy_at = now
-            elif is_expired or is_over or now - worker.busy_at > _IDLE_SECONDS:
+            elif is_expired or is_over or now - worker.busy_at > worker.idle_seconds:
                 worker.state = "LEAVING"
                 worker.channel.put("QUIT")
 

@@ -5,7 +5,6 @@ import dis
 import os
 import re
 import sys
-import sysconfig
 import time
 from collections.abc import Iterator
 from functools import lru_cache
@@ -19,7 +18,10 @@ from ._connection import log
 
 # A larger file in a package is probably a data set or a model, which `files` can send.
 _DATA_BYTES_MAX = 1 << 20
-_IMPORT = re.compile(rb"^[ \t]*(?:from[ \t]+(\w+)|import[ \t]+(.+))", re.MULTILINE)
+_IMPORT = re.compile(
+    rb"""(?:^|[;:])[ \t]*(?:from[ \t]+(\w+)|import[ \t]+([\w., \t]+))|import_module\(["'](\w+)""",
+    re.MULTILINE,
+)
 
 
 class _File(NamedTuple):
@@ -46,7 +48,7 @@ class LocalModule:
 
     def imports(self) -> set[str]:
         sources = [it.content for name, it in self._files.items() if name.endswith(".py")]
-        lines = [a or b for source in sources for a, b in _IMPORT.findall(source)]
+        lines = [b"".join(it) for source in sources for it in _IMPORT.findall(source)]
         return {it.decode() for line in lines for it in re.findall(rb"(?:^|,)\s*(\w+)", line)}
 
     def review(self) -> bool:
@@ -109,7 +111,7 @@ def find_local(name: str) -> LocalModule | None:
 
 @lru_cache(maxsize=256)
 def is_installation(folder: str) -> bool:
-    library = sysconfig.get_path("stdlib")
+    library = os.path.dirname(os.__file__)
     is_usual = os.path.basename(folder) in ("site-packages", "dist-packages", "lib-dynload")
     return is_usual or folder == library or any(Path(folder).glob("*.dist-info"))
 
@@ -118,6 +120,8 @@ def is_installation(folder: str) -> bool:
 def imports_in(code: CodeType) -> frozenset[str]:
     """The top-level modules that a function imports when it runs."""
     own = {it.argval for it in dis.get_instructions(code) if it.opname == "IMPORT_NAME"}
+    if "import_module" in code.co_names:
+        own.update(it for it in code.co_consts if isinstance(it, str))
     inner = [imports_in(it) for it in code.co_consts if isinstance(it, CodeType)]
     return frozenset(it.partition(".")[0] for it in own if it).union(*inner)
 

@@ -50,6 +50,10 @@ class Writes:
         )
         return tuple(bytes(it) if len(it) <= inline_bytes else keep(it) for it in pieces)
 
+    def small_bytes(self) -> int:
+        """The size without large buffers, which follows the number of objects."""
+        return sum(len(it) for it in self._views if len(it) < LARGE_BYTES)
+
     def _runs(self) -> Iterator[memoryview]:
         for is_large, group in groupby(self._views, lambda it: len(it) >= LARGE_BYTES):
             views = list(group)
@@ -79,6 +83,7 @@ class Parts:
         self._lock = threading.RLock()
         self._parts: WeakValueDictionary[str, Part] = WeakValueDictionary()
         self._in_memory: WeakValueDictionary[str, Part] = WeakValueDictionary()
+        self._by_sample: WeakValueDictionary[tuple[int, bytes], Part] = WeakValueDictionary()
         self._spool: _Spool | None = None
         self._memory_bytes = 0
 
@@ -95,7 +100,12 @@ class Parts:
         return keep
 
     def _add(self, content: memoryview) -> Part:
-        key, size = key_of(content), len(content)
+        # A comparison is ten times as fast as the hash.
+        size = len(content)
+        sample = (size, bytes(content[:: size // 64 + 1]))
+        if (part := self._by_sample.get(sample)) and part.read().startswith(content):
+            return part
+        key = key_of(content)
         with self._lock:
             if part := self._parts.get(key):
                 return part
@@ -108,7 +118,8 @@ class Parts:
                 part = Part(key, size, self._spool.append(content))
             else:
                 copy, self._spool = bytes(content), None
-                part = self._in_memory[key] = Part(key, size, lambda: copy)
+                part = Part(key, size, lambda: copy)
+                self._in_memory[key] = self._by_sample[sample] = part
                 self._memory_bytes += size
             self._parts[key] = part
             return part

@@ -9,14 +9,15 @@ from contextlib import suppress
 from typing import Any, Literal
 
 from . import messages as m
-from ._pool_call import Wire
 from ._pool_channel import Channel
 from ._pool_exchange import Bucket, Exchange
 from ._pool_future import CALLS_MAX, Call, complete
+from ._pool_globals import Wire
 from ._pool_parts import Parts, Segments
 
 # A worker gets about this much work in advance, so that it is busy while messages travel.
 _AHEAD_SECONDS = 1.0
+_IDLE_SECONDS = 10.0
 
 
 class Peer:
@@ -28,6 +29,7 @@ class Peer:
         #: A PREPARING worker is receiving `files`, or installing packages.
         self.state: Literal["STARTING", "PREPARING", "READY", "LEAVING"] = "STARTING"
         self.ready_at = self.busy_at = 0.0
+        self.idle_seconds = _IDLE_SECONDS
         self.crashed_at = -math.inf
         #: It has heard nothing from the program for so long that it has probably ended.
         self.was_abandoned = False
@@ -45,6 +47,11 @@ class Peer:
 
     def is_starting(self) -> bool:
         return self.state in ("STARTING", "PREPARING")
+
+    def become_ready(self, now: float, worker_seconds: float) -> None:
+        # A worker that has installed packages is worth keeping for a notebook's next cell.
+        self.idle_seconds = max(_IDLE_SECONDS, min(10 * (now - self.busy_at), worker_seconds))
+        self.state, self.ready_at, self.busy_at = "READY", now, now
 
     def window(self) -> int:
         ahead = round(_AHEAD_SECONDS / max(self.call_seconds, 1e-6))
@@ -81,5 +88,7 @@ class Peer:
     def print(self, stream: str, data: bytes) -> None:
         # The program may have closed the stream, which its calls must survive.
         with suppress(OSError, ValueError, AttributeError):
-            getattr(sys, stream).write(self._decoders[stream].decode(data))
-            getattr(sys, stream).flush()
+            file, text = getattr(sys, stream), self._decoders[stream].decode(data)
+            encoding = getattr(file, "encoding", None) or "utf-8"
+            file.write(text.encode(encoding, "backslashreplace").decode(encoding))
+            file.flush()

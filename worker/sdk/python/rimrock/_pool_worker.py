@@ -27,10 +27,11 @@ from ._api import Api
 from ._executor import Executor
 from ._http import Endpoint
 from ._pool_cache import Cache, keys_in
-from ._pool_call import PACKAGES_FOLDER, Wire
+from ._pool_call import PACKAGES_FOLDER
 from ._pool_channel import Channel
 from ._pool_child import Child, Output
 from ._pool_exchange import RECORDS, Bucket, Exchange
+from ._pool_globals import Wire
 
 # A call that has waited this long is behind a slow one, and another worker may be idle.
 _RETURN_SECONDS = 3.0
@@ -268,7 +269,9 @@ def _bucket_of(transfer_id: str, has_news: threading.Event) -> Bucket:
 
 def _install(requirements: list[str]) -> str | None:
     """Returns the problem, if there is one."""
-    options = ["--quiet", "--no-input", "--disable-pip-version-check", "--target", PACKAGES_FOLDER]
+    options = ["--quiet", "--no-input", "--disable-pip-version-check"]
+    # Compiling every module takes longer than the rest, and calls import few of them.
+    options += ["--no-compile", "--target", PACKAGES_FOLDER]
     command = [sys.executable, "-m", "pip", "install", *options, *requirements]
     pip = subprocess.run(command, stderr=subprocess.PIPE, check=False)
     text = pip.stderr.decode(errors="replace")
