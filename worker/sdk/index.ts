@@ -131,6 +131,7 @@ export {
 } from "./task-io/task-output.ts";
 export type { ForwardedConnection } from "./task-io/tunnel.ts";
 export { createTeamToken, type TeamTerms, type TeamToken } from "./team-token.ts";
+export type { Team, TeamChanges, TeamDetails, TeamPlan, TeamSettings } from "./teams.ts";
 export { transferService } from "./transfer.ts";
 export {
   type HttpTransportOptions,
@@ -139,6 +140,7 @@ export {
   type RequestHandler,
   type Transport,
 } from "./transport.ts";
+export type { TeamAmounts, TeamNumbers } from "./views/team.ts";
 export { backUpService, listBackups } from "./volume-operations/backups.ts";
 export {
   backUpGroup,

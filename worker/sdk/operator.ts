@@ -29,6 +29,7 @@ import { repeating } from "./task-io/bursts.ts";
 import { PortForward } from "./task-io/port-forward.ts";
 import { inputBursts } from "./task-io/process-input.ts";
 import { processOutput } from "./task-io/process-stream.ts";
+import { Teams } from "./teams.ts";
 import { httpTransport, type Transport } from "./transport.ts";
 import { UntypedCalls } from "./untyped-calls.ts";
 import { Volumes } from "./volumes.ts";
@@ -67,6 +68,8 @@ export class Operator extends UntypedCalls {
   readonly volumes: Volumes;
   /** Built images and large files. */
   readonly blobs: Blobs;
+  /** What each team uses and waits for, its fair share, and its settings. */
+  readonly teams: Teams;
   /** The allocation policy, role priorities, and the `why` and `what-if` explanations. */
   readonly allocation: Allocation;
   /** Tokens and other credentials. */
@@ -110,6 +113,7 @@ export class Operator extends UntypedCalls {
     this.services = new Services(routes);
     this.volumes = new Volumes(routes);
     this.blobs = new Blobs(routes);
+    this.teams = new Teams(this);
     this.allocation = new Allocation(routes);
     this.tokens = new Tokens(routes);
     this.secrets = new Secrets(routes);

@@ -339,6 +339,7 @@ export interface WhatIfHoldings {
   readonly offered?: Readonly<Record<string, number>>;
   readonly share: number;
   readonly unmet?: Readonly<Record<string, number>>;
+  readonly team?: TeamNumbers;
 }
 
 /** `rimrock.operator.WhatIfPlaced` */
@@ -548,6 +549,14 @@ export interface RoleStanding {
   readonly effective_weight?: number;
   readonly reclaims_seconds?: number;
   readonly due_share?: number;
+  readonly team?: TeamNumbers;
+}
+
+/** `rimrock.operator.TeamNumbers` */
+export interface TeamNumbers {
+  readonly uses?: Readonly<Record<string, number>>;
+  readonly fair_share?: Readonly<Record<string, number>>;
+  readonly waits_for?: Readonly<Record<string, number>>;
 }
 
 /** `rimrock.operator.FrameworkStanding` */
