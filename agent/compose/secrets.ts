@@ -38,7 +38,7 @@ export async function secretVersionsOf(
   if (wanted.size === 0) return new Map();
   const { secrets = [] } = await operator.secrets.list().catch((error: unknown) => {
     if (!SchedulerError.is(error) || error.status !== 403) throw error;
-    const advice = "have them stored and allowed for your role, and mark them 'external: true'";
+    const advice = "have them stored and allowed for your team, and mark them 'external: true'";
     return fail(
       `only an operator can store the secrets ${[...wanted.keys()].join(", ")}; ${advice}`,
     );

@@ -114,7 +114,7 @@ export function parseOptions(args: readonly string[], environment: Ports["enviro
 
 /** Without `--`, npm keeps a flag for itself: `npm run deploy --dry-run` would deploy. */
 function refuseSwallowedFlags(environment: Ports["environment"]): void {
-  for (const flag of Object.keys(FLAGS).flatMap(spellingsOf)) {
+  for (const flag of Object.keys(FLAGS).flatMap((it) => spellingsOf(it))) {
     const value = environment[`npm_config_${flag.replace("-", "_")}`];
     // People set `force` for npm itself, and losing ours does no harm.
     if (!value || value === "false" || flag === "force") continue;

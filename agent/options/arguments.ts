@@ -31,9 +31,16 @@ const SYNONYMS: ReadonlyMap<string, readonly string[]> = new Map([
   ["schedule", ["cron"]],
 ]);
 
-/** An option's name, then its synonyms. */
-export function spellingsOf(name: string): readonly string[] {
-  return [name, ...(SYNONYMS.get(name) ?? [])];
+/** By its name and placeholder, the users' word for an option that was released with Mesos' word. */
+const RENAMED: ReadonlyMap<string, string> = new Map([
+  ["role TEAM", "team"],
+  ["group PROJECT", "project"],
+  ["principal USER", "user"],
+]);
+
+/** The spellings that the help shows. An option's own name is accepted in any case. */
+export function spellingsOf(name: string, spec?: OptionSpec): readonly string[] {
+  return [RENAMED.get(`${name} ${spec?.placeholder}`) ?? name, ...(SYNONYMS.get(name) ?? [])];
 }
 
 /** A value follows "=", or is the next word unless that word matches `notAValue`. */
@@ -44,6 +51,7 @@ export function splitArguments(
 ): Result<Arguments, ArgumentError> {
   const names = Object.keys(specs);
   const isSwitch = (name: string) => specs[name]?.placeholder === undefined;
+  const shown = (name: string) => spellingsOf(name, specs[name]);
   const byLetter = (letter: string) => names.find((name) => specs[name]?.short === letter);
   const given = new Map<string, string[]>();
   const add = (name: string, value: string) => given.set(name, [...(given.get(name) ?? []), value]);
@@ -63,9 +71,9 @@ export function splitArguments(
     const [typed = "", inline] = word.split(/=(.*)/s);
     const name =
       byLetter(typed.slice(1)) ??
-      names.find((name) => spellingsOf(name).some((spelling) => typed === `--${spelling}`));
+      names.find((name) => [name, ...shown(name)].some((spelling) => typed === `--${spelling}`));
     if (name === undefined) {
-      const near = nearest(typed.replace(/^-+/, ""), names.flatMap(spellingsOf));
+      const near = nearest(typed.replace(/^-+/, ""), names.flatMap(shown));
       return err({ code: "UNKNOWN", typed, near });
     }
     if (isSwitch(name) && inline !== undefined)

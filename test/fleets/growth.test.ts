@@ -77,7 +77,7 @@ test("a quota limit cuts the machines to what it allows", async () => {
   await site.submit(900, { role: "lab", instances: 32 });
   await site.cluster.advance("5min");
   expect([site.running().length, site.starts()]).toEqual([3, 1]);
-  expect(await site.reasons()).toContain("No machine is started, because its role's quota limit");
+  expect(await site.reasons()).toContain("No machine is started, because its team's quota limit");
 });
 
 test("room that another role's guarantee keeps does not count as free", async () => {
@@ -105,7 +105,7 @@ test("work that other roles' guarantees would block on every machine starts none
   await site.submit(100, { role: "lab" });
   await site.cluster.advance("4min");
   expect(site.starts()).toBe(0);
-  expect(await site.reasons()).toContain("kept for other roles' quota guarantees");
+  expect(await site.reasons()).toContain("kept for other teams' quota guarantees");
 });
 
 test("a machine that is smaller than declared is bought once, and reported", async () => {

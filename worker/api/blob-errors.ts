@@ -13,11 +13,11 @@ export const blobErrors = {
     NO_BLOB_STORE: () =>
       "This cluster has no storage for images and large files. Add it with: npm run deploy -- --images",
     BLOB_NOT_FOUND: (what: string, role: string, advice = "Apply the definition's file again.") =>
-      `The cluster does not store ${what} for the role '${role}'. ${advice}`,
+      `The cluster does not store ${what} for the team '${role}'. ${advice}`,
   }),
   ...withStatus(413, {
     UPLOAD_LIMIT_REACHED: (role: string, limit: string) =>
-      `The role '${role}' has reached its limit of ${limit} for images and large files. ` +
+      `The team '${role}' has reached its limit of ${limit} for images and large files. ` +
       "Delete the services, jobs and runs that you no longer need, whose uploads then expire " +
       "after a day, or ask an operator to raise RIMROCK_UPLOAD_LIMIT.",
   }),

@@ -5,6 +5,7 @@ import {
   type Command,
   type CommandContext,
   defineCommand,
+  type Flag,
   type Flags,
   failUsage,
 } from "../toolkit/command.ts";
@@ -98,13 +99,13 @@ async function candidatesAfter(
   const command = context.commands.findLast(({ name }) => meant.startsWith(`${name} `));
   const flags: Flags = { ...command?.flags, ...GLOBAL_FLAGS };
   const [name = "", flag] =
-    Object.entries(flags).find(([long, { short }]) =>
-      [...longFlags(long), `-${short}`].includes(line.at(-1) ?? ""),
+    Object.entries(flags).find(([long, it]) =>
+      [...longFlags([long, it]), `--${long}`, `-${it.short}`].includes(line.at(-1) ?? ""),
     ) ?? [];
   if (flag?.kind === "text" && flag.choices) return flag.choices;
   if (flag?.placeholder === "FORMAT") return ["wide", "json", "name"];
   if (flag?.placeholder) return await namesOf(name, { line, typed }, context);
-  if (typed.startsWith("-")) return Object.keys(flags).flatMap(longFlags);
+  if (typed.startsWith("-")) return Object.entries(flags).flatMap(longFlags);
   const nextWords = further.flatMap((whole) => whole.slice(begun.length).split(" ", 1));
   if (command === undefined) {
     // A synonym is offered only once it cannot be the start of a shown verb.
@@ -121,8 +122,8 @@ async function candidatesAfter(
   return await namesOf(nounOf(command), { line, typed, state }, context);
 }
 
-function longFlags(name: string): readonly string[] {
-  return spellingsOf(name).map((spelling) => `--${spelling}`);
+function longFlags([name, flag]: readonly [string, Flag]): readonly string[] {
+  return spellingsOf(name, flag).map((spelling) => `--${spelling}`);
 }
 
 const OF_LIVE_ONES = ["exec", "task kill", "runs kill", "runs hold", "runs release"];

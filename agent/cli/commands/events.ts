@@ -47,7 +47,7 @@ after a lost connection, and exits with an error if it has missed events.`,
   },
   examples: [
     "rimrock events",
-    "rimrock events --follow --type task.failed --role web",
+    "rimrock events --follow --type task.failed --team web",
     "rimrock events --type alerts --since 1d",
     "rimrock events --since 1h --json",
   ],

@@ -56,7 +56,7 @@ is optional. The events that resolve the chosen alerts are added to --on.`,
   },
   operands: { kind: "words", placeholder: "URL" },
   examples: [
-    "rimrock hook create https://example.com/rimrock --on task.failed --role web",
+    "rimrock hook create https://example.com/rimrock --on task.failed --team web",
     "rimrock hook create - --name chat --format slack --on alerts",
     "rimrock hook create --format pagerduty --on alerts",
   ],

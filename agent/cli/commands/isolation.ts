@@ -86,13 +86,13 @@ const disallow = defineCommand({
 });
 
 const OWN_USERS =
-  "under strict isolation, non-operators' tasks in any role can run only as their principal's " +
+  "under strict isolation, non-operators' tasks in any team can run only as their owner's " +
   'Unix user or nobody; allow other users in the access list run_tasks (see "rimrock acl")';
 
 const share = defineCommand({
   name: "isolation share",
-  summary: "Let roles write to the agents' shared directories under strict isolation",
-  description: `Runs and jobs without an image in these roles can write to each agent's --shared-dirs. While any
+  summary: "Let teams write to the agents' shared directories under strict isolation",
+  description: `Runs and jobs without an image in these teams can write to each agent's --shared-dirs. While any
 role can, every non-operator may run tasks only as the Unix user with the name of their principal,
 as "nobody", or as the users that the access list run_tasks allows. PARENT/% stands for all roles
 below PARENT.`,
@@ -110,7 +110,7 @@ below PARENT.`,
 
 const unshare = defineCommand({
   name: "isolation unshare",
-  summary: "Stop roles from writing to the agents' shared directories",
+  summary: "Stop teams from writing to the agents' shared directories",
   description: "Running tasks keep their mounts until they end.",
   operands: { kind: "words", placeholder: "ROLE..." },
   examples: ["rimrock isolation unshare biology"],
@@ -165,7 +165,7 @@ async function printIsolation(context: CommandContext): Promise<number> {
   const rows = [
     ["mode", modeText(isolation)],
     ["allowed host paths", printable(host_paths.join(", ")) || "none"],
-    ["roles with shared directories", printable(sharing_roles.join(", ")) || "none"],
+    ["teams with shared directories", printable(sharing_roles.join(", ")) || "none"],
     ["agents", printable(agentsText(isolation))],
   ];
   const value = { ...isolation, host_paths, sharing_roles, unable_agents };

@@ -264,7 +264,7 @@ const whoami = defineCommand({
       credential,
       expires: timeOf(caller.expires),
     };
-    const facts = { ...shared, roles: roles.join(", "), "no login needed for": open.join(", ") };
+    const facts = { ...shared, teams: roles.join(", "), "no login needed for": open.join(", ") };
     const json = { principal, kind, ...shared, roles, open };
     return printPage({ title: callerText(caller), facts, tables: [], next: [], json }, context);
   },

@@ -31,13 +31,13 @@ const operands = { kind: "words", placeholder: "NAME" } as const;
 const userFlags = {
   role: {
     kind: "texts",
-    placeholder: "ROLE",
-    help: "tasks in this role; a/% matches all subroles of a",
+    placeholder: "TEAM",
+    help: "tasks in this team; a/% matches all subteams of a",
   },
   principal: {
     kind: "texts",
-    placeholder: "NAME",
-    help: "tasks launched by this principal (identity); * is a wildcard",
+    placeholder: "USER",
+    help: "tasks launched by this user, as in rimrock whoami; * is a wildcard",
   },
 } as const satisfies Flags;
 
@@ -49,23 +49,26 @@ for byte, including any trailing newline. Running tasks keep the old value until
 so the command lists the services and jobs that use the secret. Replacing the password of
 backups needs a confirmation, or --yes in a script.
 
-Tasks launched by operators can use every secret. Use --role or --principal to let other tasks
+Tasks launched by operators can use every secret. Use --team or --user to let other tasks
 use this one.`,
   flags: {
     "from-file": { kind: "text", placeholder: "FILE", help: "read the value from this file" },
+    new: { kind: "switch", help: "fail if the secret exists, as secret create does" },
     ...userFlags,
     ...yesFlag,
   },
   operands,
   examples: [
-    "rimrock secret set db-password --principal alice",
-    "rimrock secret set tls-key --from-file key.pem --role web",
+    "rimrock secret set db-password --user alice",
+    "rimrock secret set tls-key --from-file key.pem --team web",
   ],
   run: async (values, context) => {
     const name = nameIn(
       context,
       "specify one secret name; the value is read from a prompt, standard input or --from-file",
     );
+    if (values.new && (await secretsOf(context)).some((it) => it.name === name))
+      fail(`secret ${name} already exists. To replace its value, run: rimrock secret set ${name}`);
     const value = await readValue(context, name, values["from-file"]);
     const isLoss = await warnOfLoss(context, { name, value, yes: values.yes });
     if (isLoss && !values.yes) await confirmOrFail(context, `Replace secret ${name}?`);
@@ -128,10 +131,10 @@ function grantCommand(verb: "allow" | "deny", summary: string) {
     summary,
     flags: userFlags,
     operands,
-    examples: [`rimrock secret ${verb} db-password --role web --principal alice`],
+    examples: [`rimrock secret ${verb} db-password --team web --user alice`],
     run: async (values, context) => {
       const name = nameIn(context);
-      const users = usersIn(values) ?? failUsage("specify at least one --role or --principal");
+      const users = usersIn(values) ?? failUsage("specify at least one --team or --user");
       return await change(context, name, { [verb]: users });
     },
   });
@@ -205,8 +208,8 @@ default cluster, it also re-encrypts the client secrets of OIDC issuers.`,
 export const secretCommands = [
   set,
   list,
-  grantCommand("allow", "Let the tasks of a role or a principal use a secret"),
-  grantCommand("deny", "Revoke a role's or principal's access to a secret"),
+  grantCommand("allow", "Let the tasks of a team or a user use a secret"),
+  grantCommand("deny", "Revoke a team's or user's access to a secret"),
   remove,
   reseal,
 ];
@@ -297,7 +300,7 @@ async function secretsOf({ operator }: CommandContext) {
 function usersText({ roles = [], principals = [] }: rimrock.SecretUsers): string {
   return [
     "operators",
-    ...roles.map((role) => `role ${role}`),
-    ...principals.map((name) => `principal ${name}`),
+    ...roles.map((role) => `team ${role}`),
+    ...principals.map((name) => `user ${name}`),
   ].join(", ");
 }

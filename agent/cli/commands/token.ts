@@ -54,7 +54,7 @@ them in. They can deploy, run and see only that team's work. For other access, u
   join       adds machines to the cluster as agents; expires after 1 hour by default
   fleet      lets "rimrock fleet serve" start and stop machines; does not expire by default`,
   flags: {
-    team: { kind: "text", placeholder: "ROLE", help: "the only team that the token can work in" },
+    team: { kind: "text", placeholder: "TEAM", help: "the only team that the token can work in" },
     kind: {
       kind: "text",
       placeholder: "KIND",
@@ -112,7 +112,7 @@ them in. They can deploy, run and see only that team's work. For other access, u
     }
     if (kind === undefined)
       failUsage(
-        "--kind is required: operator, viewer, framework, join or fleet; for a colleague, use --team ROLE",
+        "--kind is required: operator, viewer, framework, join or fleet; for a colleague, use --team TEAM",
       );
     if (kind !== "join" && kind !== "fleet" && !principal)
       failUsage(

@@ -57,7 +57,7 @@ const list = defineList({
     service: {
       kind: "text",
       placeholder: "SERVICE",
-      help: "only volumes of this service or group",
+      help: "only volumes of this service or project",
     },
     agent: { kind: "text", placeholder: "AGENT", help: "only volumes on this agent" },
   },
@@ -72,7 +72,7 @@ const list = defineList({
       items: context.output?.form === "name" ? volumes : await withUsage(operator, volumes),
       columns: { NAME, SERVICE: (it) => it.service, STATE, HOST, SIZE, USED: usedText, ...others },
       wide: {
-        ROLE: ({ role }) => role,
+        TEAM: ({ role }) => role,
         SINCE: ({ since }) => since,
         ID: ({ id }) => id,
         AGENT: (it) => shortId(it.agent_id),
@@ -110,7 +110,7 @@ const show = defineCommand({
       path,
       size,
       host,
-      role,
+      team: role,
       since,
       id,
     };
@@ -279,7 +279,7 @@ const folderFlag = (help: string) => ({ kind: "text", placeholder: "PATH", help 
 
 const renameCommand = defineCommand({
   name: "volume rename",
-  summary: "Give a volume another name, group or service, without copying its data",
+  summary: "Give a volume another name, project or service, without copying its data",
   description: `Run it before or after you apply the definition with the new name; a plan that would leave data
 behind prints the command. Services that mount the old name are stopped until you apply. Services
 that mount the new name restart on the data, and the volume that they had is kept, detached.
@@ -289,8 +289,8 @@ ${NAMING}`,
   flags: {
     group: {
       kind: "text",
-      placeholder: "GROUP",
-      help: "make it a shared volume of this group (default: its own group)",
+      placeholder: "PROJECT",
+      help: "make it a shared volume of this project (default: its own project)",
     },
     service: { kind: "text", placeholder: "SERVICE", help: "make it this service's own volume" },
     instance: {
@@ -300,8 +300,8 @@ ${NAMING}`,
     },
     role: {
       kind: "text",
-      placeholder: "ROLE",
-      help: "role of the services that will mount it, if that differs",
+      placeholder: "TEAM",
+      help: "team of the services that will mount it, if that differs",
     },
     "from-folder": folderFlag("take only this folder of the volume (the old mount's subPath)"),
     "to-folder": folderFlag("put the files in this folder (the new mount's subPath)"),
@@ -310,7 +310,7 @@ ${NAMING}`,
   operands: { kind: "words", placeholder: "VOLUME NAME" },
   examples: [
     "rimrock volume rename 4c1f09ab/data pgdata",
-    "rimrock volume rename 4c1f09ab/data data --group /store",
+    "rimrock volume rename 4c1f09ab/data data --project /store",
     "rimrock volume rename 4c1f09ab/data data --service /shop/postgres",
   ],
   run: async ({ yes, "from-folder": from_folder, "to-folder": to_folder, ...target }, context) => {

@@ -109,7 +109,7 @@ function dueLines(standing: rimrock.WhyStanding): string[] {
   const { client, role_use = {}, role_due = {}, role_past_share: past } = standing;
   if (Object.keys(role_due).length === 0 && !past) return [];
   const before = past === undefined ? "" : `; past use ${percent(past)}`;
-  const amounts = `uses ${formatAmounts(role_use)}; due ${formatAmounts(role_due)}`;
+  const amounts = `uses ${formatAmounts(role_use)}; fair share ${formatAmounts(role_due)}`;
   return [`  role ${client.role} ${amounts}${before}`];
 }
 

@@ -152,12 +152,12 @@ test("a group wins over its service of the same name only in commands for groups
   const site = app("shop", { cmd: "site", instances: 0 });
   await it.apply(site);
   for (const line of ["logs shop", "service logs shop"])
-    expect((await it.cli(line)).err).toMatch(/using the group \/shop.*: \/shop\/shop/);
+    expect((await it.cli(line)).err).toMatch(/using the project \/shop.*: \/shop\/shop/);
   await it.apply(db(), site);
   for (const line of ["task show shop", "exec shop -- true", "cp shop:/a -"])
     expect((await it.cli(line)).err).toContain('there is no task "/shop/shop"');
   expect((await it.run("scale shop 1 --wait")).err).toContain("using /shop/shop");
-  expect((await it.run("stop shop --wait")).err).toContain("using the group /shop");
+  expect((await it.run("stop shop --wait")).err).toContain("using the project /shop");
   expect(it.running()).toEqual([]);
 });
 

@@ -70,7 +70,7 @@ test("both APIs warn of dependencies that are not services", async () => {
   const { out, err } = await deploy(group, "--plan");
   const { headers } = await cluster.request("POST", "/marathon/v2/groups", group);
   for (const text of [out + err, headers.get("Warning")])
-    expect(text).toContain("no such service or group exists: /shop/pgg, /migrate.");
+    expect(text).toContain("no such service or project exists: /shop/pgg, /migrate.");
 });
 
 test.each([

@@ -222,7 +222,7 @@ test("shared directories go to the roles that an operator names, and only to the
 
   const shared = await run("isolation share other");
   expect(shared.out).toMatch(/shared directories +other\n/);
-  expect(shared.err).toContain("can run only as their principal's Unix user or nobody");
+  expect(shared.err).toContain("can run only as their owner's Unix user or nobody");
   expect([await runAs("alice"), await runAs("team"), await labels()]).toEqual([403, 201, [false]]);
   await run("isolation share *");
   const statuses = [await runAs("team"), await runAs(), await runAs("1000"), await runAs("alice")];

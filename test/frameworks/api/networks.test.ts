@@ -282,7 +282,7 @@ test("a published port is listed, and belongs to one service", async () => {
     null,
   ]);
   expect((await plan(member("/blog/web"))).err).toContain("80/tcp, because /shop/web does");
-  expect((await plan(member("/x", { role: "x" }))).err).toContain("a service in another role does");
+  expect((await plan(member("/x", { role: "x" }))).err).toContain("a service in another team does");
   const moved = { id: "/shop", apps: [member("new"), member("web", { rimrock: {} })] };
   expect((await plan(moved)).out).toContain("Published ports");
 });

@@ -198,7 +198,7 @@ test("a service does not lose its data by a change of role, or by a sibling's de
   const it = await openProject();
   await it.apply(user("db"), user("web"));
   const moved = user("/shop/db", { role: "team" });
-  expect((await it.deploy(moved)).err).toContain("shared volumes are in the role 'marathon'");
+  expect((await it.deploy(moved)).err).toContain("shared volumes are in the team 'marathon'");
   await it.deploy(member("/shop/db", { rimrock: { canaries: 1 } }));
   await it.run("delete /shop/web --volumes -y");
   expect(onDisk(it)).toHaveLength(1);

@@ -30,9 +30,9 @@ async function clusterWith(quota: string, { secure = false } = {}) {
 test("a gang that a lent guarantee blocks is told how to borrow it, and then starts", async () => {
   const { cluster, rimrock, post, views } = await clusterWith("prod --guarantee cpus=4 --lend");
   const reason =
-    "Needs 16 cpus, but the role 'lab' may use only 12 of the cluster's 16: the quota guarantee " +
-    "of the role 'prod' keeps back 4. Borrow what is lent by making the role preemptible " +
-    "(rimrock role preemptible lab=30s), lower the guarantee (see: rimrock quota list), or add " +
+    "Needs 16 cpus, but the team 'lab' may use only 12 of the cluster's 16: the quota guarantee " +
+    "of the team 'prod' keeps back 4. Borrow what is lent by making the team preemptible " +
+    "(rimrock role preemptible lab=30s), lower the guarantee (see: rimrock team list), or add " +
     "agents.";
   expect(await rimrock("what-if --claim 2xcpus:8@lab")).toContain(reason);
   const plan = () => cluster.request("POST", "/runs/plan", { ...WORK, gang: {} });
@@ -61,8 +61,8 @@ test("a run that holds an agent, but not the quota, is not said to start now", a
   const { cluster, rimrock, post, views } = await clusterWith("prod --guarantee cpus=4");
   const id = await post("/runs", WORK);
   const reason =
-    "Needs 8 cpus and holds 4, but the quota guarantee of the role 'prod' keeps back 4. " +
-    "Wait for other tasks to finish, lower the guarantee (see: rimrock quota list), or add agents.";
+    "Needs 8 cpus and holds 4, but the quota guarantee of the team 'prod' keeps back 4. " +
+    "Wait for other tasks to finish, lower the guarantee (see: rimrock team list), or add agents.";
   for (const line of views(id)) expect(await rimrock(line)).toContain(reason);
   for (const line of LISTS)
     expect(await rimrock(line)).toContain("Needs 8 cpus, but too much is guaranteed to team prod;");
@@ -78,8 +78,8 @@ test("a role's own limit is named", async () => {
   const { rimrock, post, views } = await clusterWith("lab --limit cpus=12");
   const id = await post("/runs", WORK);
   const reason =
-    "Needs 8 cpus and holds 4, but the role 'lab' has a quota limit of 12, of which its other " +
-    "work takes 8. Wait for that work to finish, or raise the limit (see: rimrock quota list).";
+    "Needs 8 cpus and holds 4, but the team 'lab' has a quota limit of 12, of which its other " +
+    "work takes 8. Wait for that work to finish, or raise the limit (see: rimrock team list).";
   for (const line of views(id)) expect(await rimrock(line)).toContain(reason);
   for (const line of LISTS)
     expect(await rimrock(line)).toContain(
@@ -89,7 +89,7 @@ test("a role's own limit is named", async () => {
 
 test("services and jobs name the guarantee", async () => {
   const { cluster, rimrock, post } = await clusterWith("prod --guarantee cpus=12");
-  const reason = "the quota guarantee of the role 'prod' keeps back 12";
+  const reason = "the quota guarantee of the team 'prod' keeps back 12";
   await post("/services", app("/web", { cpus: 8, role: "lab" }));
   for (const line of ["why service web", "service show web"])
     expect(await rimrock(line)).toContain(reason);
@@ -108,7 +108,7 @@ test("a tenant learns the amount of a guarantee, but not whose it is", async () 
   const id = await post("/runs", { ...WORK, gang: {} }, token);
   for (const line of [...views(id), "what-if --claim 2xcpus:8@lab"]) {
     const text = await rimrock(line, token);
-    expect(text, line).toContain("quota guarantees of other roles keep back 4.");
+    expect(text, line).toContain("quota guarantees of other teams keep back 4.");
     expect(text).not.toContain("prod");
   }
   for (const line of LISTS) {
@@ -125,7 +125,7 @@ test("a gang's plan admits that it leaves out the guarantees that a tenant canno
     (await cluster.request("POST", "/runs/plan", { ...WORK, cpus, gang: {} }, { token })).json
       .sentence;
   expect(await plan(8, tenant)).toBe(
-    "Can start now, on 2 agents. Quota guarantees of roles that you cannot see may still delay " +
+    "Can start now, on 2 agents. Quota guarantees of teams that you cannot see may still delay " +
       "the gang; if it waits, run: rimrock why RUN",
   );
   expect(await plan(6)).toBe("Can start now, on 2 agents.");
@@ -157,7 +157,7 @@ test.each([{}, { gang: {} }])("a hidden parent role's limit has no figures: %j",
   const token = await shell.cluster.token({ kind: "framework", principal: "a", roles: ["eng/a"] });
   const id = await shell.post("/runs", { ...WORK, role: "eng/a", ...how }, token);
   const text = await shell.rimrock(`why ${id}`, token);
-  expect(text).toContain("quota limit of the role 'eng'");
+  expect(text).toContain("quota limit of the team 'eng'");
   expect(text).not.toContain("limit of 12");
 });
 

@@ -93,7 +93,7 @@ test("two teams cannot publish one port on different addresses", async () => {
   await apply(service("db", {}, publishing("127.0.0.1")));
   const apps = [service("db", {}, { ...publishing("::1"), role: "other" })];
   expect((await deploy({ id: "/blog", apps }, "--plan")).err).toContain(
-    "a service in another role",
+    "a service in another team",
   );
 });
 

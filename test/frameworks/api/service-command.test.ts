@@ -53,13 +53,13 @@ describe("a plan", () => {
     await cluster.request("POST", "/api/v1", limitOf("team", 1));
     const mount = { containerPath: "data", mode: "RW", persistent: { type: "mount", size: 1 } };
     for (const [fields, why] of [
-      [{ cpus: 4.001 }, "Insufficient CPU.*needs 4.*reserved for role 'other'"],
+      [{ cpus: 4.001 }, "Insufficient CPU.*needs 4.*reserved for team 'other'"],
       [{ instances: 5 }, "Only 4 of 5 instances"],
       [{ instances: 2, constraints: [["hostname", "UNIQUE"]] }, "hostname:UNIQUE"],
       [{ constraints: [["rack", "IS", "3"]] }, "rack:IS:3"],
       [{ requirePorts: true, portDefinitions: [{ port: 80 }] }, "unable to provide host port 80"],
       [{ container: { type: "MESOS", volumes: [mount] } }, "short of mount disk space"],
-      [{ role: "team/a", instances: 2 }, "quota of role 'team': needs 2, the limit is 1"],
+      [{ role: "team/a", instances: 2 }, "quota of team 'team': needs 2, the limit is 1"],
     ] as const) {
       const { code, err } = await deploy(app("web", fields));
       expect([code, err]).toEqual([1, expect.stringMatching(`${why}.*use --anyway`)]);
@@ -80,7 +80,7 @@ describe("a plan", () => {
     const more = app("more", { role: "team/b" });
     expect(await planOf([web, more])).toMatch(/^[^:]*\/more[^:]*may stay pending: .*role 'team'/);
     await deploy(web);
-    expect(await planOf(more)).toContain("CPU quota in role 'team': needs 1, none is left");
+    expect(await planOf(more)).toContain("CPU quota in team 'team': needs 1, none is left");
     expect(await planOf({ ...web, cmd: "new" })).toContain("keeping at least 1 running");
     const rimrock = { whenFull: "borrow" };
     expect(await planOf({ ...web, cmd: "new", rimrock })).toMatch(
@@ -106,7 +106,7 @@ test("a service that waits says why, and starts when an agent joins", async () =
   await deploy([app("limited", { role: "team" }), app("big", { cpus: 8 }), picky], "--anyway");
   expect([await why("limited"), await why("big"), await why("picky")]).toMatchInlineSnapshot(`
     [
-      "Needs 1 cpu, but the quota of team team (1.5) is in use; stop other work, or raise the quota. Needs 1 cpu, but the role 'team' has a quota limit of 1.5, of which services, reservations and earlier claims take 1. Stop some of that work, or raise the limit (see: rimrock quota list).",
+      "Needs 1 cpu, but the quota of team team (1.5) is in use; stop other work, or raise the quota. Needs 1 cpu, but the team 'team' has a quota limit of 1.5, of which services, reservations and earlier claims take 1. Stop some of that work, or raise the limit (see: rimrock team list).",
       "The cluster is full (needs 8 cpus); stop other work that has the CPUs, or add agents. Insufficient CPU on agent agent-1: needs 8, only 7 is free.",
       "Agent agent-1 is excluded by the constraint rack:IS:3.",
     ]

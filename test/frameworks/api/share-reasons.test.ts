@@ -140,7 +140,7 @@ test("a framework in the claim's own role is named", async () => {
   await cluster.advance(2_000);
   await finish(1);
   expect((await claimOf("big")).reason).toContain(
-    "Framework 'plain' of this role goes first, because it has a smaller weighted share (12.5 % vs. 87.5 %).",
+    "Framework 'plain' of this team goes first, because it has a smaller weighted share (12.5 % vs. 87.5 %).",
   );
   expect(await rimrock("claim list -o wide")).toContain("plain (12.5 % vs. 87.5 %)");
 });

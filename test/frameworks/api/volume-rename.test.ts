@@ -95,7 +95,7 @@ test.each([
   [{ name: "a/b" }, "letters, digits"],
   [{ name: "x", group: "/Shop" }, "not a valid ID"],
   [{ name: "x", group: "/a", service: "/b" }, "either"],
-  [{ name: "x", role: "*" }, "cannot be in the role"],
+  [{ name: "x", role: "*" }, "cannot be in the team"],
   [{ name: "x", to_folder: "/etc" }, "relative path"],
 ])("the rename %j is rejected", async (asked, message) => {
   const it = await openProject();

@@ -60,7 +60,7 @@ test("a fleet counts only for its roles, and one with GPUs only for work with GP
   });
   expect((await planRun({ role: "ml/a", gpus: 1 })).starts).toBe("LATER");
   expect((await planRun({ role: "ml/a" })).sentence).toContain("only work with GPUs");
-  expect((await planRun({ role: "web", gpus: 1 })).sentence).toContain("closed to the role 'web'");
+  expect((await planRun({ role: "web", gpus: 1 })).sentence).toContain("closed to the team 'web'");
   expect(await misfitOf({ rimrock: { everyAgent: true } })).toBeUndefined();
 });
 

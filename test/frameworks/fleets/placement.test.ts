@@ -38,7 +38,7 @@ test("GROUP_BY on hosts also spreads over the machines of fleets", () => {
 
 test.each([
   [{ only_gpus: true }, "takes only work with GPUs"],
-  [{ only_every_agent: true }, "closed to the role 'web'"],
+  [{ only_every_agent: true }, "closed to the team 'web'"],
 ])("a machine with %o takes other work only if that runs on every agent", (terms, reason) => {
   const { placements, rejections } = place(offers({ f1: 8 }, terms), {});
   expect(placements).toEqual([]);

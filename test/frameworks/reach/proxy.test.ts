@@ -102,7 +102,7 @@ test.each([
   [
     "/login",
     "other",
-    'the hostname "web.example", because /web already uses it, and only services in the same role can share a hostname',
+    'the hostname "web.example", because /web already uses it, and only services in the same team can share a hostname',
   ],
 ])("the path %s of the role %s gets no requests", (path, role, why) => {
   const own = { HAPROXY_0_VHOST: "web.example", HAPROXY_0_PATH: path };

@@ -54,7 +54,7 @@ test("a host that another service has is no URL, and both plans say so", async (
   const token = await cluster.token({ kind: "framework", principal: "x", roles: ["x"] });
   const other = web("other", ["a.example/login"], { role: "x" });
   const { text } = await cluster.request("POST", "/services?plan=true", other, { token });
-  expect(text).toContain("another service already uses it, and only services in the same role");
+  expect(text).toContain("another service already uses it, and only services in the same team");
 });
 
 test("an older service cannot take a host from another role, also by a rollback", async () => {
@@ -66,7 +66,7 @@ test("an older service cannot take a host from another role, also by a rollback"
   await deploy(web("site", ["shop.a.example"]));
   const running = JSON.parse((await cluster.request("GET", "/v2/deployments")).text);
   const stuck = running.find((it: { affectedApps: string[] }) => it.affectedApps[0] === "/old");
-  const refusal = "shop.a.example, which a service in another role has";
+  const refusal = "shop.a.example, which a service in another team has";
   for (const taking of [
     old(["shop.a.example/login"]),
     old(["*.a.example"]),
@@ -102,7 +102,7 @@ test.each([
   await deploy([web("old", [], { role: "x" }), owner]);
   const { err } = await deploy({ ...taker, role: "x" }, "--force");
   expect(err).toContain(name);
-  expect(err).toContain("a service in another role");
+  expect(err).toContain("a service in another team");
   expect((await deploy({ ...taker, role: "*" }, "--force")).code).toBe(0);
 });
 

@@ -151,7 +151,7 @@ test("a person at the limit launches and claims nothing, and blocks no colleague
   expect(await people("limit")).toEqual({ ann: { cpus: 5 }, bo: { cpus: 5 } });
   const reason =
     "Its owner is at its team's limit of 5 cpus per person; it starts when their other runs end. " +
-    "Waiting at the limit of cpus:5 for each person in the role 'lab': this person uses cpus:5, and the run needs cpus:1 more.";
+    "Waiting at the limit of cpus:5 for each person in the team 'lab': this person uses cpus:5, and the run needs cpus:1 more.";
   expect([(await runs.get(id)).why, (await runs.queue()).runs[0].reason]).toEqual([reason, reason]);
 });
 

@@ -81,5 +81,5 @@ test("the reason for a run that is too large mentions other roles' reservations"
   const { id } = await cluster.wait(cluster.operator.runs.create(run));
   await cluster.advance("10s");
   const { reason } = JSON.parse(await cluster.cli(`why run ${id} --json`));
-  expect(reason).toContain("needs 2, the agent has 1 excluding other roles' reservations");
+  expect(reason).toContain("needs 2, the agent has 1 excluding other teams' reservations");
 });

@@ -32,8 +32,8 @@ const DOUBTS = {
 } as const;
 
 export function claimReason(standing: ClaimStanding, waits: Waits): string {
-  const { partial, waitsFor } = waits;
-  const causes = [partial && PARTS[partial], waitsFor && waitsForText(waitsFor)];
+  const { partial, waitsFor, ownShare } = waits;
+  const causes = [partial && PARTS[partial], !ownShare && waitsFor && waitsForText(waitsFor)];
   const details = [...causes, statusReason(standing, waits), waits.keptQuota, waits.share]
     .filter(Boolean)
     .join(" ");
@@ -57,12 +57,12 @@ function statusReason(standing: ClaimStanding, waits: Waits): string {
         ? stalledReason(status.resumesMs - waits.nowMs)
         : PAUSES[status.cause];
     case "QUEUED":
-      if (place === undefined) return "Earlier work of the same framework and role comes first.";
+      if (place === undefined) return "Earlier work of the same kind and team comes first.";
       if (status.obstacle !== undefined)
         return obstacleReason(claim, status.obstacle, seesRole, waits.crowding?.causes);
       return place === 1
         ? "First in the queue; the master is choosing agents for it."
-        : `Waiting behind ${formatCount(place - 1, "other claim")} in the queue.`;
+        : `Waiting behind ${formatCount(place - 1, "other item")} in the queue.`;
     default:
       return unreachable(status);
   }
@@ -92,7 +92,7 @@ function holdingReason(standing: ClaimStanding, waits: Waits): string {
     expectedStartMs === undefined
       ? `The start time is unknown, because ${DOUBTS[doubt]}.`
       : `Expected to start within ${formatSpan(Math.max(1_000, expectedStartMs - nowMs))}.`;
-  return `Holding resources on ${agents}, and ${parts.join(" and ")}. ${start}`;
+  return `It gets what becomes free on ${agents}, and is ${parts.join(" and ")}. ${start}`;
 }
 
 export function obstacleReason(

@@ -41,7 +41,7 @@ import { FleetReasons } from "./fleet-reason.ts";
 import { frameworkRef } from "./framework.ts";
 import type { Waits } from "./line-reason.ts";
 import { type Crowding, crowdingOf, partialCause } from "./room-reason.ts";
-import { shareReason } from "./share-reason.ts";
+import { ownShareClause, shareReason } from "./share-reason.ts";
 import { amountsOf, shortText } from "./values.ts";
 import { type Rival, waitsFor } from "./waits-for.ts";
 
@@ -128,6 +128,7 @@ export class ClaimView {
       share: isOpenEnded ? shareReason(this.#state, claim, nowMs) : undefined,
       keptQuota: cause?.type === "QUOTA_LIMIT" ? this.#keptQuota(claim, cause.kind) : undefined,
       waitsFor: waits_for,
+      ownShare: ownShareClause(this.#state, claim, { waitsFor: waits_for, nowMs }),
       partial,
       blockers: blockers.length,
       victims: victims.length,

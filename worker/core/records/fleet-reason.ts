@@ -77,9 +77,9 @@ export class FleetReasons {
       case "WATCHING":
         return [`Machines are started once it has waited for ${formatSpan(WATCH_MS)}.`];
       case "QUOTA":
-        return [`${none}, because its role's quota limit allows no more.`];
+        return [`${none}, because its team's quota limit allows no more.`];
       case "GUARANTEES":
-        return [`${none}, because the room would be kept for other roles' quota guarantees.`];
+        return [`${none}, because the room would be kept for other teams' quota guarantees.`];
       case "FLEETS":
         return fleetsOf(this.#state)
           .slice(0, FLEETS_NAMED)
@@ -94,7 +94,7 @@ export class FleetReasons {
     const { row } = work;
     const state = halt(fleet, this.#nowMs);
     if (state === "DELETING") return "is being deleted";
-    if (!admitsRole(fleet.spec, row.role)) return `does not allow the role ${row.role}`;
+    if (!admitsRole(fleet.spec, row.role)) return `does not allow the team ${row.role}`;
     if (membershipOf(fleet).isForGpus && !wantsGpus(row)) return "takes only work with GPUs";
     if (work.ignores(fleet)) {
       const { untilMs = 0, wasted } = setbackOf(fleet, work.key) ?? {};

@@ -5,13 +5,7 @@ import type { WaitsFor } from "../../protocol/records/claims.ts";
 import { quantityOf } from "../../resources/quantities.ts";
 import { unreachable } from "../../std/assert.ts";
 import { teamName } from "../../std/first-line.ts";
-import {
-  formatCount,
-  formatNumber,
-  formatResource,
-  formatSpan,
-  percentOf,
-} from "../../std/readable.ts";
+import { formatCount, formatNumber, formatResource, formatSpan } from "../../std/readable.ts";
 import type { HoldShortage } from "../claim/shortage.ts";
 import type { ClaimStanding } from "../claim/standing.ts";
 import type { ClaimObstacle, ClaimRow } from "../state/claim-rows.ts";
@@ -21,6 +15,8 @@ import type { Crowding } from "./room-reason.ts";
 export interface Waits {
   readonly nowMs: number;
   readonly waitsFor: WaitsFor | undefined;
+  /** See `ownShareClause`. It is said instead of `waitsFor`. */
+  readonly ownShare: string | undefined;
   /** See `shareReason`. */
   readonly share: string | undefined;
   /** The sentence about quota that is kept for a lost instance, or set aside for earlier work. */
@@ -64,7 +60,7 @@ export function claimLine(standing: ClaimStanding, waits: Waits): string | undef
     case "QUEUED":
       if (place === undefined) return `Queued behind earlier ${waits.kind ?? "work"} of its team.`;
       if (status.obstacle) return obstacleLine(claim, status.obstacle, waits);
-      if (waitsFor) return `${full}; ${rivalClause(waitsFor)}.`;
+      if (waitsFor) return `${full}; ${waits.ownShare ?? rivalClause(waitsFor)}.`;
       return `${full}; it is number ${formatNumber(place)} in the queue.`;
     default:
       return unreachable(status);
@@ -80,14 +76,13 @@ function fullClause({ together, count, agents, constraints, resources }: ClaimRo
 function holdingClause({ expectedStartMs }: ClaimStanding, waits: Waits): string {
   const { victims, blockers, waitsFor, nowMs } = waits;
   if (victims > 0) return `preempting ${formatCount(victims, "task")} to make room`;
-  if (waitsFor) return rivalClause(waitsFor);
+  if (waitsFor) return waits.ownShare ?? rivalClause(waitsFor);
   if (blockers === 0) return "it gets the resources that have just become free";
   return expectedStartMs === undefined
     ? `it waits for up to ${formatCount(blockers, "running task")} to end, or for a new agent`
     : `it starts within ${formatSpan(Math.max(1_000, expectedStartMs - nowMs))}`;
 }
 
-/** Only the shares of roles are quoted, because those are the ones that users can look up. */
 function rivalClause(rival: WaitsFor): string {
   if (rival.cause === "HIDDEN") return "other work goes first";
   if (rival.framework !== undefined) {
@@ -105,9 +100,9 @@ function rivalClause(rival: WaitsFor): string {
     case "POLICY":
       return `${first} (by the allocation policy)`;
     case "SMALLER_SHARE":
-      return `${first} (share ${percentOf(rival.share)} % against ${percentOf(rival.own_share)} %)`;
+      return `${first} (it uses less for its weight)`;
     case "SMALLER_SHARE_AFTER_START":
-      return `${first} (this work would take its team past that share)`;
+      return `${first} (it would use less once this work starts)`;
     case "TURN":
       return `${first} (it is that team's turn)`;
     default:
@@ -130,8 +125,8 @@ function obstacleLine(claim: ClaimRow, obstacle: ClaimObstacle, waits: Waits): s
       if (unavailable)
         return `${unavailable}, and no other has room; bring agents back, or add one.`;
       const full = fullClause(claim);
-      if (isHeld)
-        return `${full}; ${waits.waitsFor ? rivalClause(waits.waitsFor) : "earlier work in the queue goes first"}.`;
+      const rival = waits.ownShare ?? (waits.waitsFor && rivalClause(waits.waitsFor));
+      if (isHeld) return `${full}; ${rival ?? "earlier work in the queue goes first"}.`;
       const each = quantityOf(claim.resources, lacking) / 1_000;
       const needs = each > 0 && !claim.together ? ` (needs ${formatResource(lacking, each)})` : "";
       return `${full}${needs}; stop other work that has the ${NOUNS[lacking] ?? lacking}, or add agents.`;

@@ -12,7 +12,7 @@ export interface Reader {
   seesRole(role: string): boolean;
 }
 
-const SEE_QUOTAS = "(see: rimrock quota list)";
+const SEE_QUOTAS = "(see: rimrock team list)";
 
 /** The first line of `quotaReason` and of `shortageReason`. */
 export function quotaLine(
@@ -43,8 +43,8 @@ export function quotaReason(
   const { role, kind, wanted, taken } = obstacle;
   const amount = amountOf(kind);
   const size = `Needs ${formatResource(kind, wanted / 1_000)}`;
-  const needs = `${size}, but the role '${role}'`;
-  const users = `services, reservations and earlier claims take ${amount(taken)}`;
+  const needs = `${size}, but the team '${role}'`;
+  const users = `services, reservations and earlier waiting work take ${amount(taken)}`;
   if (obstacle.type === "QUOTA_HEADROOM") {
     const { total, kept } = obstacle;
     const left = Math.max(0, total - taken - kept.amount);
@@ -73,7 +73,7 @@ export function shortageReason(shortage: HoldShortage, reader: Reader): string {
     return hiddenLimitReason(needs, role);
   if (shortage.type === "QUOTA_LIMIT")
     return (
-      `${needs}, but the role '${role}' has a quota limit of ${amount(shortage.limit)}, of which ` +
+      `${needs}, but the team '${role}' has a quota limit of ${amount(shortage.limit)}, of which ` +
       `its other work takes ${amount(shortage.taken)}. Wait for that work to finish, or raise ` +
       `the limit ${SEE_QUOTAS}.`
     );
@@ -87,7 +87,7 @@ function isHiddenParent(role: string, reader: Reader): boolean {
 
 /** A parent role's figures include the work of other tenants. */
 function hiddenLimitReason(needs: string, role: string): string {
-  return `${needs}, but the quota limit of the role '${role}' leaves too little. Request fewer resources, or ask an operator to raise the limit.`;
+  return `${needs}, but the quota limit of the team '${role}' leaves too little. Request fewer resources, or ask an operator to raise the limit.`;
 }
 
 /** Hidden roles are summed up, so not even their number shows. */
@@ -97,9 +97,9 @@ function keptBack(kept: KeptBack, kind: string, reader: Reader): string[] {
   const rest = unnamedPart(kept, reader);
   return [
     ...seen.map(
-      (it) => `the quota guarantee of the role '${it.role}' keeps back ${amount(it.amount)}`,
+      (it) => `the quota guarantee of the team '${it.role}' keeps back ${amount(it.amount)}`,
     ),
-    ...(rest > 0 ? [`quota guarantees of other roles keep back ${amount(rest)}`] : []),
+    ...(rest > 0 ? [`quota guarantees of other teams keep back ${amount(rest)}`] : []),
   ];
 }
 
@@ -108,9 +108,9 @@ function unnamedPart({ amount, largest }: KeptBack, reader: Reader): number {
 }
 
 function guaranteeSteps({ amount, isLent }: KeptBack, { role }: Reader): string[] {
-  const command = shellLine(["rimrock", "role", "preemptible", `${role}=30s`]);
+  const command = shellLine(["rimrock", "team", "set", role, "--preemptible", "30s"]);
   return [
-    ...(isLent ? [`borrow what is lent by making the role preemptible (${command})`] : []),
+    ...(isLent ? [`borrow what is lent by making the team preemptible (${command})`] : []),
     amount > 0 ? `lower the guarantee ${SEE_QUOTAS}` : "stop some of that work",
     "or add agents",
   ];

@@ -1,5 +1,6 @@
 /** Tells a claim whose role is below its fair share whether, and when, it can reclaim that. */
 
+import type { WaitsFor } from "../../protocol/records/claims.ts";
 import { quantityOf } from "../../resources/quantities.ts";
 import { formatDuration } from "../../std/duration.ts";
 import { formatAmount, formatResource, formatSpan, percentOf } from "../../std/readable.ts";
@@ -11,8 +12,8 @@ import type { MasterState } from "../state/state.ts";
 
 /** A shorter wait does not suggest that the tasks in the claim's way run for long. */
 const PATIENCE_MS = 120_000;
-const PREEMPTIBLE = "rimrock role preemptible ROLE=30s";
-const ONLY_PREEMPTIBLE = `It can reclaim that only from preemptible roles: \`${PREEMPTIBLE}\`.`;
+const PREEMPTIBLE = "rimrock team set TEAM --preemptible 30s";
+const ONLY_PREEMPTIBLE = `It can reclaim that only from preemptible teams: \`${PREEMPTIBLE}\`.`;
 
 /** For a claim whose start time is unknown. Undefined unless it fits into its role's fair share. */
 export function shareReason(
@@ -33,12 +34,34 @@ export function shareReason(
   const used = formatAmount(kind, quantityOf(use, kind) / 1_000);
   const share = formatResource(kind, quantityOf(fairShare, kind) / 1_000);
   const before = past ? `, and its past use is ${percentOf(past.share)} %` : "";
-  const standing = `Its role uses ${used} of a fair share of ${share}${before}.`;
+  const standing = `Its team uses ${used} of a fair share of ${share}${before}.`;
   if (claim.reclaims) return `${standing} ${ONLY_PREEMPTIBLE}`;
   if (!isOn || reclaimsMs === undefined) return `${standing} ${reclaimAdvice(state)}`;
   return reclaimsMs > nowMs
     ? `${standing} It may reclaim that in ${formatSpan(Math.max(1_000, reclaimsMs - nowMs))}.`
     : `${standing} It is reclaiming that, but no task in its way may be preempted yet.`;
+}
+
+/**
+ * Set if the claim's team has no fair share left for it. Two such teams take turns, and each would
+ * otherwise read that the other goes first.
+ */
+export function ownShareClause(
+  state: MasterState,
+  claim: ClaimRow,
+  { waitsFor, nowMs }: { readonly waitsFor: WaitsFor | undefined; readonly nowMs: number },
+): string | undefined {
+  if (!waitsFor || !("share" in waitsFor) || waitsFor.framework !== undefined) return undefined;
+  const { fairShare, use } = shareReportOf(state, claim.role, nowMs);
+  for (const kind of wantsGpus(claim) ? ["gpus"] : ["cpus", "mem"]) {
+    const [used, share] = [quantityOf(use, kind), quantityOf(fairShare, kind)];
+    if (used === 0 || used + quantityOf(claim.resources, kind) * unitOf(claim) <= share) continue;
+    const amounts = `uses ${formatAmount(kind, used / 1_000)} of ${formatResource(kind, share / 1_000)}`;
+    return used >= share
+      ? `its team has its fair share (${amounts}), and waits for tasks to end`
+      : `it would exceed its team's fair share (${amounts}), and waits for tasks to end`;
+  }
+  return undefined;
 }
 
 /** Follows a sentence about a role's fair share. */
@@ -48,7 +71,7 @@ export function reclaimAdvice({ tables }: MasterState): string {
   const halfLife = sharing?.halfLifeMs && ` --half-life ${formatDuration(sharing.halfLifeMs)}`;
   const command = `rimrock policy set ${policy} --reclaim-after 2min${halfLife || ""}`;
   return (
-    "If the other tasks do not end, an operator can let roles reclaim their " +
+    "If the other tasks do not end, an operator can let teams reclaim their " +
     `shares: \`${command}\`, and \`${PREEMPTIBLE}\`.`
   );
 }

@@ -7,7 +7,6 @@ import { isRoleSeen } from "../../api/rights/seen-roles.ts";
 import type { WaitsFor } from "../../protocol/records/claims.ts";
 import { ANY_ROLE } from "../../resources/roles.ts";
 import { unreachable } from "../../std/assert.ts";
-import { percentOf } from "../../std/readable.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import { isPolicyName, policies } from "../allocator/policies/index.ts";
 import type { Policy } from "../allocator/policy.ts";
@@ -67,8 +66,8 @@ export function waitsForText(waits: WaitsFor): string {
   if (waits.cause === "HIDDEN") return "Other work goes first.";
   const { role, framework } = waits;
   const kind = framework && builtInNamed(framework);
-  const own = kind ? `The queue of this role's ${kind}` : `Framework '${framework}' of this role`;
-  const who = framework === undefined ? `Role '${role}'` : own;
+  const own = kind ? `The queue of this team's ${kind}` : `Framework '${framework}' of this team`;
+  const who = framework === undefined ? `Team '${role}'` : own;
   switch (waits.cause) {
     case "GUARANTEE":
       return `${who} goes first, because its work is within a quota guarantee.`;
@@ -77,16 +76,12 @@ export function waitsForText(waits: WaitsFor): string {
     case "POLICY":
       return `${who} can go first under the allocation policy.`;
     case "SMALLER_SHARE":
-      return `${who} goes first, because it has a smaller weighted share (${sharesText(waits)}).`;
+      return `${who} goes first, because it uses less for its weight.`;
     case "SMALLER_SHARE_AFTER_START":
-      return `${who} goes first, because it would have the smaller weighted share once this work starts (now ${sharesText(waits)}).`;
+      return `${who} goes first, because it would use less for its weight once this work starts.`;
     case "TURN":
-      return `${who} goes first, because it is the turn of its waiting work (weighted shares: ${sharesText(waits)}).`;
+      return `${who} goes first, because it is the turn of its waiting work.`;
     default:
       return unreachable(waits);
   }
-}
-
-function sharesText({ share, own_share }: Extract<WaitsFor, { readonly share: number }>): string {
-  return [share, own_share].map((it) => `${percentOf(it)} %`).join(" vs. ");
 }

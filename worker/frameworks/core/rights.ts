@@ -61,11 +61,11 @@ export function saveRefusal(caller: Identity, claims: Claims): string | undefine
     return `Not authorized to run tasks as ${who}.`;
   }
   if (hasPersistentVolumes && !mayKeepVolumes(caller, role))
-    return `Not authorized to reserve resources and create volumes in the role '${role}'.`;
+    return `Not authorized to reserve resources and create volumes in the team '${role}'.`;
   const secret = secrets.find((name) => !mayUseSecret(caller, name, role));
   if (secret === undefined) return undefined;
   return (
-    `Secret '${secret}' does not exist, or you may not use it in the role '${role}'; ` +
+    `Secret '${secret}' does not exist, or you may not use it in the team '${role}'; ` +
     "an operator can grant access with `rimrock secret allow`."
   );
 }

@@ -43,7 +43,7 @@ export class Quota {
       const [kind, most] = Object.entries(limit).find(([it, max]) => (wanted[it] ?? 0) > max) ?? [];
       if (kind !== undefined)
         return (
-          `Exceeds the ${resourceNoun(kind)} quota of role '${name}': ` +
+          `Exceeds the ${resourceNoun(kind)} quota of team '${name}': ` +
           `needs ${formatAmount(kind, wanted[kind])}, the limit is ${formatAmount(kind, most)}.`
         );
     }
@@ -58,7 +58,7 @@ export class Quota {
         if ((wanted[kind] ?? 0) <= has + TOLERANCE) continue;
         const shown = formatAmount(kind, Math.round(has * 1_000) / 1_000);
         return (
-          `Insufficient ${resourceNoun(kind)} quota in role '${name}': ` +
+          `Insufficient ${resourceNoun(kind)} quota in team '${name}': ` +
           `needs ${formatAmount(kind, wanted[kind])}, ${has === 0 ? "none" : `only ${shown}`} is left.`
         );
       }
@@ -80,12 +80,12 @@ export class Quota {
       const kept = keepers.reduce((sum, { quota }) => sum + (quota.guarantee[kind] ?? 0), 0);
       if (kept === 0 || amount + kept <= total(kind) + TOLERANCE) continue;
       const borrow = keepers.some(({ rimrock }) => rimrock.lends)
-        ? `make the role '${role}' preemptible to borrow what is lent, `
+        ? `make the team '${role}' preemptible to borrow what is lent, `
         : "";
       return (
         `Needs ${formatResource(kind, amount)}, but quota guarantees keep back ` +
         `${formatAmount(kind, kept)} of the cluster's ${formatAmount(kind, total(kind))} for other ` +
-        `roles. Add agents, ${borrow}or lower a guarantee (see: rimrock quota list).`
+        `teams. Add agents, ${borrow}or lower a guarantee (see: rimrock team list).`
       );
     }
     return undefined;

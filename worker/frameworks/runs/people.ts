@@ -59,14 +59,14 @@ export function listPeople(
 
 export function overLimitText(role: string, over: OverLimit): string {
   const amount = (value: number): string => `${over.name}:${value}`;
-  const limit = `the limit of ${amount(over.limit)} for each person in the role '${role}'`;
+  const limit = `the limit of ${amount(over.limit)} for each person in the team '${role}'`;
   const each = `its team's limit of ${formatResource(over.name, over.limit)} per person`;
   switch (over.type) {
     case "TOO_LARGE":
       return (
         `It needs more than ${each}; ask for less, or raise the limit. ` +
         `The run cannot start: it needs ${amount(over.needed)} at once, more than ${limit}. ` +
-        "Submit a smaller run, or ask an operator to raise the limit with `rimrock quota per-person`."
+        "Submit a smaller run, or ask an operator to raise the limit with `rimrock team set`."
       );
     case "AT_LIMIT":
       return (

@@ -61,7 +61,7 @@ const instance = wholeNumber({ min: 1, max: RUN_INSTANCES_MAX });
 const signalName = single(`one of ${TASK_SIGNALS.join(", ")}`, taskSignalOf);
 
 const HIDDEN_GUARANTEES =
-  "Quota guarantees of roles that you cannot see may still delay the gang; if it waits, run: rimrock why RUN";
+  "Quota guarantees of teams that you cannot see may still delay the gang; if it waits, run: rimrock why RUN";
 
 const ROUTES: Handlers<Visit<RunsKinds>, keyof RunRoutes> = {
   "GET /runs": (c) => listRuns(c.env.state(), c.env.caller, parametersOf(c, filters)),

@@ -83,5 +83,5 @@ export function deadlineText(leftMs: number, tasks: number): string {
 }
 
 export function starvedText(roles: readonly string[]): string {
-  return `It is waiting for resources in the role ${roles.join(", ")}`;
+  return `It is waiting for resources in the team ${roles.join(", ")}`;
 }

@@ -120,11 +120,11 @@ export function describeEvent(event: EventBody): string {
   if (event.type === "preemptible.changed") {
     const { notice_seconds: seconds } = event.after;
     return seconds === undefined
-      ? `Role ${event.role} is no longer set to be preemptible`
-      : `Role ${event.role} is preemptible, with a notice of ${formatSpan(seconds * 1_000)}`;
+      ? `Team ${event.role} is no longer set to be preemptible`
+      : `Team ${event.role} is preemptible, with a notice of ${formatSpan(seconds * 1_000)}`;
   }
   if (!("after" in event)) return `The ${subject} ${phrase}`;
-  const owner = "role" in event ? ` of role ${event.role}` : "";
+  const owner = "role" in event ? ` of team ${event.role}` : "";
   return `The ${subject}${owner} changed from ${describeValue(event.before)} to ${describeValue(event.after)}`;
 }
 
@@ -151,10 +151,10 @@ function describeTask(task: TaskRecord, phrase: string): string {
 }
 
 function describePreemption(task: TaskRecord, { claim, ground }: PreemptionRecord): string {
-  const role = claim ? `role ${claim.role}` : "its role";
+  const role = claim ? `team ${claim.role}` : "its team";
   const reasons = {
     GUARANTEE: `${role} was below its quota guarantee`,
-    PRIORITY: `${role} has a higher priority than role ${task.role}`,
+    PRIORITY: `${role} has a higher priority than team ${task.role}`,
     SHARE: `${role} was below its fair share`,
     SPARE: "it ran on spare CPUs",
   };

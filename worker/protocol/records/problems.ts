@@ -22,7 +22,7 @@ const VOLUMES = ["List the volumes", "volume list --service {id}"] as const;
 const MACHINE = ["Check the machine", "agent show {id}"] as const;
 const JOB = ["View the job", "job show {id}"] as const;
 const RUN = ["View the run", "runs show {id}"] as const;
-const CLAIM = ["See why", "claim show {ref}"] as const;
+const CLAIM = ["See why", "why {ref}"] as const;
 
 const NOT_YET = { none: "It comes before an outage, which has an alert if it lasts." };
 const QUEUED = { none: "Waiting is normal on a full cluster, and the submitter sees why." };
@@ -331,13 +331,13 @@ export const PROBLEMS = {
   "claims.impossible": {
     severity: "failed",
     sentence: "{items} cannot be scheduled",
-    advice: ["Show the queue", "claim list -o wide"],
+    advice: ["Show the waiting work", "team show {team}"],
     alert: SUMMARY,
   },
   "claims.waiting": {
     severity: "waiting",
     sentence: "{items} {wait}",
-    advice: ["Show the queue", "claim list -o wide"],
+    advice: ["Show the waiting work", "team show {team}"],
     alert: SUMMARY,
   },
 
@@ -373,19 +373,19 @@ export const PROBLEMS = {
   },
   "role.limit": {
     severity: "waiting",
-    sentence: "Role {id} has reached its quota limit",
-    advice: ["Review the quota", "quota list"],
+    sentence: "Team {id} has reached its quota limit",
+    advice: ["Review its limit", "team show {id}"],
     alert: { none: "The limit works as it was set." },
   },
   "role.below_share": {
     severity: "waiting",
-    sentence: "Role {id} is below its fair share",
-    advice: ["Compare the roles", "role list"],
+    sentence: "Team {id} is below its fair share",
+    advice: ["Compare the teams", "team list"],
     alert: ["share", "10 min"],
   },
   "role.uploads": {
     severity: "waiting",
-    sentence: "Role {id} has used {percent} % of its upload limit",
+    sentence: "Team {id} has used {percent} % of its upload limit",
     advice: ["List the services", "service list"],
     alert: { none: "Running work needs no uploads, and a rejected one names the limit." },
   },

@@ -87,7 +87,7 @@ export interface Conflict<Service> {
 }
 
 export function conflictText(code: Conflict<unknown>["code"], owner: string): string {
-  const rule = ", and only services in the same role can share a hostname";
+  const rule = ", and only services in the same team can share a hostname";
   return `${owner} already uses it${code === "ROLE" ? rule : ""}`;
 }
 

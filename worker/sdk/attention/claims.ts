@@ -75,7 +75,7 @@ export function claimConcerns(
       const why = firstLine(reason);
       const facts = {
         work: claimSubject(claim),
-        ref: claimRef(claim),
+        ref: /^(?:service|job|run) (\S+)$/.exec(claim.name)?.[1] ?? claimRef(claim),
         time: formatSpan(waitedMs(claim)),
       };
       return concern(`claim.${kind}`, facts, { why, since, about: { kind: "role", id: role } });
@@ -99,5 +99,7 @@ function restOf(
   if (next === undefined) return [];
   const items = formatCount(claims.length - NAMED_MAX, "more queued item");
   const about = { kind: "role", id: next.role } as const;
-  return [concern(kind, { items, wait }, { why: `Including ${next.name}`, about })];
+  return [
+    concern(kind, { items, wait, team: next.role }, { why: `Including ${next.name}`, about }),
+  ];
 }

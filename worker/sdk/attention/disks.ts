@@ -44,7 +44,7 @@ async function largestVolumeText(get: Get, clock: Clock, agent: string): Promise
   if (!largest?.used_mb) return "";
   const { name, service, role, size_mb } = largest;
   return (
-    `The largest measured volume, ${name} of service ${service} in role ${role}, uses ` +
+    `The largest measured volume, ${name} of service ${service} in team ${role}, uses ` +
     `${usedText(largest)}, and has reserved ${formatAmount("disk", size_mb)}. `
   );
 }

@@ -119,7 +119,7 @@ function agentsText({ agents, hostnames: [first] }: FailureGroup, total = 0): st
 
 function freeText({ name, free, isTotal, hasReserved }: Shortage, agents: number): string {
   const amount = formatAmount(name, free);
-  const scope = hasReserved ? "excluding other roles' reservations" : "in total";
+  const scope = hasReserved ? "excluding other teams' reservations" : "in total";
   if (isTotal) return `the ${agents === 1 ? "agent" : "largest agent"} has ${amount} ${scope}`;
   if (free === 0) return "none is free";
   return `${agents === 1 ? "only" : "at most"} ${amount} is free`;

@@ -23,7 +23,7 @@ export function fleetMisfit(
 
 function refusalOf(fleet: FleetTerms, needs: Needs, bond: Bond): string | undefined {
   if (fleet.only_every_agent && bond !== "RESIDENT")
-    return `in the fleet ${fleet.name}, and closed to the role '${needs.role}' (see rimrock fleet list)`;
+    return `in the fleet ${fleet.name}, and closed to the team '${needs.role}' (see rimrock fleet list)`;
   if (fleet.only_gpus && bond === "FREE" && !wantsGpus(totalScalars(needs)))
     return `in the fleet ${fleet.name}, which takes only work with GPUs`;
   return keepsData(needs) ? lackOf({ lacks_volumes: fleet.temporary }, ["volumes"]) : undefined;

@@ -40,7 +40,7 @@ export const jobTable = {
     REASON: ({ why }) => firstLine(why),
   },
   wide: {
-    ROLE: (job) => job.role,
+    TEAM: (job) => job.role,
     SUCCEEDED: ({ counts }) => String(counts.succeeded),
     FAILED: ({ counts }) => String(counts.failed),
     DESCRIPTION: ({ description = "" }) => description,

@@ -20,7 +20,7 @@ export const runTable = {
     ID: ({ id }) => id,
     STATE: runStateText,
     INSTANCES: ({ counts }) => stateCounts(counts),
-    ROLE: ({ role }) => role,
+    TEAM: ({ role }) => role,
   },
   wide: {
     NUMBER: ({ number }) => String(number ?? "-"),

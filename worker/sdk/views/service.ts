@@ -139,7 +139,7 @@ export const serviceTable = {
   },
   wide: {
     KIND: ({ kind }) => kind,
-    ROLE: (service) => service.role,
+    TEAM: (service) => service.role,
     DEPLOYMENT: ({ deployment = "-" }) => deployment,
     URLS: ({ urls }) => urls?.join(",") ?? "-",
   },

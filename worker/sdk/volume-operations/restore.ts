@@ -109,7 +109,7 @@ async function protectOriginal(
   const touched = original.volumes?.find((it) => counterpartOf(it, volumes)?.role === it.role);
   if (touched)
     fail(
-      `restoring ${service} would also replace the volume '${touched.path}' of ${original.id}; put ${service} in another group`,
+      `restoring ${service} would also replace the volume '${touched.path}' of ${original.id}; put ${service} in another project`,
     );
 }
 

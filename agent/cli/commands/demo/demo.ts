@@ -105,7 +105,7 @@ async function converge({ operator, view, signal }: Stage, timeline: Timeline): 
   };
   timeline.begin("Team ml starts its own scheduler, and gets CPUs as batch tasks end.");
   await reach(1);
-  timeline.begin(`An operator gives ml more weight: rimrock weight set ml=${ML_WEIGHT}`);
+  timeline.begin(`An operator gives ml more weight: rimrock team set ml --weight ${ML_WEIGHT}`);
   const update_weights = { weight_infos: [{ role: "ml", weight: ML_WEIGHT }] };
   await operator.change({ type: "UPDATE_WEIGHTS", update_weights }, { signal });
   await reach(ML_WEIGHT);
@@ -113,6 +113,6 @@ async function converge({ operator, view, signal }: Stage, timeline: Timeline): 
 
 async function stayUp({ url, view, signal }: Stage): Promise<void> {
   view.say(`\nThe cluster keeps running until you press Ctrl-C. Open ${url}`);
-  view.say(`or try: rimrock weight set ml=1 --master ${url}`);
+  view.say(`or try: rimrock team set ml --weight 1 --master ${url}`);
   if (!signal.aborted) await once(signal, "abort");
 }

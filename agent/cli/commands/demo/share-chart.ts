@@ -52,7 +52,7 @@ export function chartLines(chart: ShareChart, terminal: Terminal, width: number)
     ({ name, symbol, colour }) => `${paint(terminal, colour, symbol)} ${name}`,
   );
   return [
-    `Share of the ${totalCpus} CPUs by role:  ${legend.join("  ")}`,
+    `Share of the ${totalCpus} CPUs by team:  ${legend.join("  ")}`,
     ...rows,
     `step +${axis.join("")}`,
     `${" ".repeat(MARGIN)}${ticks.join("")}`,

@@ -85,13 +85,13 @@ class Story {
     const update_quota = { quota_configs: [quota] };
     await operator.change({ type: "UPDATE_QUOTA", update_quota }, this.#call);
     this.#view.say(
-      `Role web is guaranteed ${HALF} CPUs, and lends them to role batch while idle.\n`,
+      `Team web is guaranteed ${HALF} CPUs, and lends them to team batch while idle.\n`,
     );
   }
 
   /** Returns the run's ID. */
   async #fillWithBatch(): Promise<string> {
-    this.#timeline.begin(`Role batch submits ${BATCH_TASKS} tasks of 1 CPU.`);
+    this.#timeline.begin(`Team batch submits ${BATCH_TASKS} tasks of 1 CPU.`);
     // Tasks of different lengths free their CPUs one at a time, which is too little for the gang.
     const command = "sleep $((6 + RIMROCK_RUN_INSTANCE % 7))";
     const run = { name: "batch", role: "batch", cpus: 1, instances: BATCH_TASKS, command };
@@ -111,7 +111,7 @@ class Story {
     const { runs } = this.#operator;
     const [instances, cpus] = [SIZE.agents, HALF / SIZE.agents];
     this.#timeline.begin(
-      `Role science submits a gang: ${instances} tasks of ${cpus} CPUs that must start together.`,
+      `Team science submits a gang: ${instances} tasks of ${cpus} CPUs that must start together.`,
     );
     const gang = { name: "solver", role: "science", instances, cpus, gang: { perAgent: 1 } };
     const { id } = await runs.create({ ...gang, command: "sleep 5" }, this.#call);
@@ -136,7 +136,7 @@ class Story {
 
   async #startService(batch: string): Promise<void> {
     const { services } = this.#operator;
-    this.#timeline.begin(`Role web deploys a service that needs its ${HALF} guaranteed CPUs.`);
+    this.#timeline.begin(`Team web deploys a service that needs its ${HALF} guaranteed CPUs.`);
     const service = { id: "/shop", role: "web", instances: HALF, cpus: 1, command: "sleep 3600" };
     await services.deploy(service, this.#call);
     await this.#timeline.until("the service did not get its guarantee", async ({ web }) => {
@@ -155,7 +155,7 @@ class Story {
     const update_weights = { weight_infos: [{ role: "ml", weight: ML_WEIGHT }] };
     await this.#operator.change({ type: "UPDATE_WEIGHTS", update_weights }, this.#call);
     this.#timeline.begin(
-      `Role ml has weight ${ML_WEIGHT}, and starts a plain Mesos framework (offers only).`,
+      `Team ml has weight ${ML_WEIGHT}, and starts a plain Mesos framework (offers only).`,
     );
     const batchCpus = HALF / (ML_WEIGHT + 1);
     const mlCpus = HALF - batchCpus;

@@ -118,7 +118,7 @@ const DIAGNOSERS: {
       codeRows: shown.map((it) => [it.id, it.state, reasonOf(it)]),
       next: applicable([
         [troubled[0], `why service ${troubled[0]?.id}`, "explain this service"],
-        [true, `service list --group ${id}`, "list the group's services"],
+        [true, `service list --project ${id}`, "list the project's services"],
       ]),
     };
   },

@@ -56,7 +56,7 @@ const place = {
 export const historyViews: { readonly [K in HistoryKind]: HistoryView<K> } = {
   tasks: {
     summary: "List finished tasks and their final states",
-    example: "--state failed --role web",
+    example: "--state failed --team web",
     columns: {
       TIME: time,
       ID: ({ id }) => id,
@@ -146,7 +146,7 @@ export const historyViews: { readonly [K in HistoryKind]: HistoryView<K> } = {
   },
   audit: {
     summary: "Search the long-term audit log of changes and denied requests",
-    example: "--principal alice",
+    example: "--user alice",
     columns: {
       TIME: (entry) => entry.time,
       WHO: ({ principal }) => principal ?? "-",

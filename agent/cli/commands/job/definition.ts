@@ -47,7 +47,7 @@ export const settingFlags = {
   cpus: { kind: "number", placeholder: "N", help: "CPU cores per run", minimum: 0.01 },
   mem: { kind: "size", placeholder: "SIZE", help: "memory per run, such as 512M", minimum: 1 },
   disk: { kind: "size", placeholder: "SIZE", help: "disk space per run", minimum: 0 },
-  role: { kind: "text", placeholder: "ROLE", help: "role whose resources and quota the job uses" },
+  role: { kind: "text", placeholder: "TEAM", help: "team whose resources and quota the job uses" },
   ...taskFlags,
   agent: { kind: "text", placeholder: "HOST", help: "run only on the agent with this hostname" },
   "agent-attribute": {

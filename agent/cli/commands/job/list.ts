@@ -29,7 +29,7 @@ export const list = defineList({
   flags: {
     state: stateFlag,
     text: { kind: "text", placeholder: "WORDS", help: "only jobs whose name contains these words" },
-    role: { kind: "text", placeholder: "ROLE", help: "only jobs in this role or its child roles" },
+    role: { kind: "text", placeholder: "TEAM", help: "only jobs in this team or its subteams" },
   },
   examples: ["rimrock job list", "rimrock job list --state failing,pending -w"],
   run: async ({ state, text, role }, context) => {

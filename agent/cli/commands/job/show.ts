@@ -67,7 +67,7 @@ function factsOf({ definition: job, counts, ...shown }: ShownJob): Page["facts"]
     files: fileNames(job.fetch),
     resources: requestText(job),
     constraints: job.constraints.map((parts) => parts.join(" ")).join(", "),
-    role: job.role,
+    team: job.role,
     user: job.user,
     owner: job.owner,
     policies: `missed: ${job.missed}, overlap: ${job.overlap}, retries: ${job.retries}`,

@@ -110,7 +110,7 @@ async function quotaLimit({ operator }: CommandContext, role: string): Promise<s
   const amounts = Object.entries(limits).map(([name, { value }]) => [name, value] as const);
   if (amounts.length === 0) return undefined;
   const limit = amountsText(Object.fromEntries(amounts));
-  return `the role '${role}' has a quota limit of ${limit}, so an agent may have more than it offers`;
+  return `the team '${role}' has a quota limit of ${limit}, so an agent may have more than it offers`;
 }
 
 /** Such agents make no offers, so only the master knows them. */

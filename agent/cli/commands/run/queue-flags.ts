@@ -53,7 +53,7 @@ export const queueFlags = {
   priority: {
     kind: "integer",
     placeholder: "N",
-    help: "start before the role's runs with a lower priority (default: 0)",
+    help: "start before the team's runs with a lower priority (default: 0)",
     minimum: -PRIORITY_MAX,
     maximum: PRIORITY_MAX,
   },
@@ -123,7 +123,7 @@ export const queueFlags = {
   network: {
     kind: "texts",
     placeholder: "NAME",
-    help: "join a container network: bridge, rimrock-private[:GROUP], or a CNI network (default: host)",
+    help: "join a container network: bridge, rimrock-private[:PROJECT], or a CNI network (default: host)",
   },
 } as const satisfies Flags;
 

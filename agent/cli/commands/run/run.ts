@@ -148,8 +148,8 @@ Exits with the command's exit code (with several instances, the first nonzero on
     name: { kind: "text", placeholder: "NAME", help: "task name (default: the command's name)" },
     role: {
       kind: "text",
-      placeholder: "ROLE",
-      help: "role (resource group) to run in (default: *, or your token's first role)",
+      placeholder: "TEAM",
+      help: "team to run in (default: *, or your token's first team)",
     },
     ...taskFlags,
     workdir: { kind: "text", short: "w", placeholder: "DIR", help: "working directory" },

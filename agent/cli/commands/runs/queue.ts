@@ -9,24 +9,24 @@ const RUNS_SHOWN = 1_000;
 export const runsQueue = defineList({
   name: "runs queue",
   changedBy: ["run", "task"],
-  summary: "Show the pending runs of each role in order, with the reason and expected start",
-  description: `Within a role, runs start by priority, then by each person's use, and then by age. START is the
+  summary: "Show the pending runs of each team in order, with the reason and expected start",
+  description: `Within a team, runs start by priority, then by each person's use, and then by age. START is the
 latest time at which the next instance starts. It is known only if the cluster holds resources for
 the run, every task that the run waits for has a time limit, and no other work can go first.`,
-  flags: { role: { kind: "text", placeholder: "ROLE", help: "show only this role's queue" } },
-  examples: ["rimrock runs queue", "rimrock runs queue --role bio --watch"],
+  flags: { role: { kind: "text", placeholder: "TEAM", help: "show only this team's queue" } },
+  examples: ["rimrock runs queue", "rimrock runs queue --team bio --watch"],
   run: async ({ role }, context) => {
     const { runs, count } = await context.operator.runs.queue({ role, limit: RUNS_SHOWN });
     if (count > runs.length) {
       const part = `${formatNumber(runs.length)} of ${formatNumber(count)}`;
-      warn(context, `showing the first ${part} pending runs; use --role to see one role's queue`);
+      warn(context, `showing the first ${part} pending runs; use --team to see one team's queue`);
     }
     const nowMs = context.operator.clock.now();
     return printListing(context, {
       items: runs,
       columns: {
         ID: ({ id }) => id,
-        ROLE: (run) => run.role,
+        TEAM: (run) => run.role,
         PLACE: ({ place }) => String(place),
         PRIORITY: ({ priority = 0 }) => String(priority),
         PENDING: ({ counts }) => formatNumber(counts.WAITING),
@@ -35,7 +35,7 @@ the run, every task that the run waits for has a time limit, and no other work c
         REASON: ({ reason }) => firstLine(reason),
       },
       wide: { OWNER: ({ owner = "-" }) => owner, CREATED: ({ created }) => created },
-      empty: role === undefined ? "no runs are pending" : `no runs are pending in the role ${role}`,
+      empty: role === undefined ? "no runs are pending" : `no runs are pending in the team ${role}`,
     });
   },
 });

@@ -108,7 +108,7 @@ async function confirmDeletion(
 export const deploy = defineCommand({
   name: "service deploy",
   summary: "Create or update services from files",
-  description: `A file defines a service, a pod, a group of services, or a list of these. It can be YAML,
+  description: `A file defines a service, a pod, a project, or a list of these. It can be YAML,
 JSON, or a TypeScript or JavaScript module, which is executed to get its default export.
 Marathon's format is accepted. Use - to read standard input.
 
@@ -209,7 +209,7 @@ A group, such as a Compose project, stands for all its services. Dependents stop
 export const start = defineCommand({
   name: "service start",
   summary: "Start a stopped service with its previous instance count",
-  description: `Dependencies start first. In a group, services that never had an instance stay stopped.`,
+  description: `Dependencies start first. In a project, services that never had an instance stay stopped.`,
   flags: { ...changeFlags, ...anywayFlag },
   operands: servicesOperand,
   examples: ["rimrock service start db --wait", "rimrock service start /shop"],
@@ -255,11 +255,11 @@ were rolled back are skipped. To roll back a deployment that is still in progres
 
 export const transfer = defineCommand({
   name: "service transfer",
-  summary: "Hand a project or a service over to another principal, such as CI",
-  description: `The principal becomes the owner of the services and their volumes, and may use the secrets that
+  summary: "Hand a project or a service over to another user, such as CI",
+  description: `The user becomes the owner of the services and their volumes, and may use the secrets that
 they name. Nothing restarts, and the services keep their role. Only an operator can do this.
 Tasks run with the rights of whoever deployed them, until the new owner changes their service.`,
-  flags: { to: { kind: "text", placeholder: "PRINCIPAL", help: "the new owner" } },
+  flags: { to: { kind: "text", placeholder: "USER", help: "the new owner" } },
   operands: serviceOperand,
   examples: ["rimrock service transfer /shop --to ci"],
   run: async (values, context) => {
@@ -278,7 +278,7 @@ Tasks run with the rights of whoever deployed them, until the new owner changes 
 
 export const remove = defineCommand({
   name: "service delete",
-  summary: "Delete a service or a group, with its instances' volumes",
+  summary: "Delete a service or a project, with its instances' volumes",
   description: `Its versions are kept for 30 days. Shared volumes, and those of a service with
 rimrock.keepVolumes, are kept unless you add --volumes.`,
   flags: {

@@ -12,7 +12,7 @@ import { printListing } from "../../toolkit/list/listing.ts";
 import { printable, printJson, warn } from "../../toolkit/terminal/print.ts";
 import { serviceIdsOf } from "./operands.ts";
 
-export const servicesOperand = { kind: "words", placeholder: "[SERVICE|GROUP ...]" } as const;
+export const servicesOperand = { kind: "words", placeholder: "[SERVICE|PROJECT ...]" } as const;
 
 export const serviceEndpoints = defineCommand({
   name: "service endpoints",

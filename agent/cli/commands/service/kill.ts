@@ -62,7 +62,7 @@ instance is restarted and keeps its persistent volumes.`,
     if (plan && values.replace && !values.yes) {
       const { instances, shared_volumes } = plan;
       const shared = shared_volumes
-        ? ` The group's shared volumes (${shared_volumes.join(", ")}) are replaced with empty ones for all its services.`
+        ? ` The project's shared volumes (${shared_volumes.join(", ")}) are replaced with empty ones for all its services.`
         : "";
       if (shared_volumes || instances.some(({ volumes }) => volumes.length > 0))
         await confirmOrFail(
@@ -75,7 +75,7 @@ instance is restarted and keeps its persistent volumes.`,
       context.terminal.out(`Instance ${instanceName(instance)} ${OUTCOMES[mode]}.\n`);
     if (killed.shared_volumes && !context.json)
       context.terminal.out(
-        `The group restarts with empty shared volumes (${killed.shared_volumes.join(", ")}); the old ones are kept. ` +
+        `The project restarts with empty shared volumes (${killed.shared_volumes.join(", ")}); the old ones are kept. ` +
           "To repeat a step, run: rimrock service restart STEP\n",
       );
     for (const stray of context.json ? [] : killed.strays)

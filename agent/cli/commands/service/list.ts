@@ -15,12 +15,12 @@ import { serviceIn, serviceOperand } from "./operands.ts";
 
 const filters = {
   state: { kind: "texts", placeholder: "STATE", help: "only services in this state" },
-  group: { kind: "text", placeholder: "GROUP", help: "only services in this group" },
+  group: { kind: "text", placeholder: "PROJECT", help: "only services in this project" },
   text: { kind: "text", placeholder: "WORDS", help: "only services whose ID contains these words" },
   role: {
     kind: "text",
-    placeholder: "ROLE",
-    help: "only services in this role or its child roles",
+    placeholder: "TEAM",
+    help: "only services in this team or its subteams",
   },
   label: { kind: "texts", placeholder: "KEY[=VALUE]", help: "only services with this label" },
   secret: { kind: "text", placeholder: "NAME", help: "only services that use this secret" },
@@ -33,7 +33,10 @@ export const list = defineList({
   description: statesHelp(serviceStateViews),
   rejectsEmptyFlags: true,
   flags: filters,
-  examples: ["rimrock service list", "rimrock service list --group /shop --state pending,failing"],
+  examples: [
+    "rimrock service list",
+    "rimrock service list --project /shop --state pending,failing",
+  ],
   run: async ({ state, group, text, role, label, secret }, context) => {
     const filter = { state, group, text, role, label, secret };
     const items = await allPages<"services", ListedService>("services", async (page) => {

@@ -38,7 +38,7 @@ task of each one that has exited or is stopped.`,
     follow: { ...logFlags.follow, help: "follow the logs" },
     failed: { kind: "switch", help: "show the logs of the last failed task" },
   },
-  operands: { kind: "words", placeholder: "SERVICE [INSTANCE...] | GROUP" },
+  operands: { kind: "words", placeholder: "SERVICE [INSTANCE...] | PROJECT" },
   examples: ["rimrock service logs web -f --tail 10", "rimrock service logs db 0 --since 1h -t"],
   run: async (values, context) => {
     const [word, ...names] = context.operands.words;

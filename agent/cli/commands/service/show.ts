@@ -141,7 +141,7 @@ function factsOf(
     ...sizeFacts(size),
     backup: missingBackupText(service),
     offline: service.offline?.summary,
-    role,
+    team: role,
     labels: Object.entries(labels)
       .flatMap((pair) => (isComposeLabel(pair[0]) ? [] : pair.join("=")))
       .join(" "),

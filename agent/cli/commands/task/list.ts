@@ -65,7 +65,7 @@ and faulty (failed, lost or unhealthy).`,
         "MEM MB": ({ resources }) => String(scalarIn(resources, "mem")),
         AGENT: ({ agent_id }) => agent_id,
         FRAMEWORK: ({ framework_id }) => framework_id,
-        ROLE: (task) => roles.get(task) ?? "-",
+        TEAM: (task) => roles.get(task) ?? "-",
         // Scripts read the IDs, so for them the machine's name comes last.
         ...(!isShortForm(context) && {
           HOSTNAME: (task: PlainTask) => machineOf(task)?.split(" ")[0] ?? "-",

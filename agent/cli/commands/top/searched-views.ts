@@ -79,7 +79,7 @@ function nameOf(task: Task): string {
 const taskColumns: readonly ItemColumn<Task>[] = [
   { head: "NAME", key: "N", sort: "name", cell: nameOf },
   { head: "STATE", key: "S", sort: "state", cell: taskState },
-  { head: "ROLE", key: "R", sort: "role", spare: 2, cell: ({ role }) => role },
+  { head: "TEAM", key: "R", sort: "role", spare: 2, cell: ({ role }) => role },
   {
     head: "FRAMEWORK",
     key: "F",

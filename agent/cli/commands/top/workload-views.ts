@@ -97,7 +97,7 @@ const usedColumns: readonly SortedColumn<unknown>[] = RESOURCES.map(({ name }) =
 }));
 
 const roleColumn: SortedColumn<{ readonly role: string }> = {
-  head: "ROLE",
+  head: "TEAM",
   key: "R",
   sort: "role",
   spare: 1,

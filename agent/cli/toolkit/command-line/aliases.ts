@@ -2,7 +2,7 @@
  * Maps docker, kubectl and nomad habits ("ps", "get tasks", "describe task web") to our commands.
  *
  * Real command names are never rewritten. Irreversible commands have no aliases, except for
- * `SYNONYMS`, and that their words may come in either order.
+ * `SYNONYMS` and `OWN_VERBS`, and that their words may come in either order.
  */
 import { adviceFor } from "./guesses.ts";
 import { commandStart } from "./parse.ts";
@@ -32,6 +32,9 @@ const NOUNS: Readonly<Record<string, string>> = {
   cronjob: "job",
   cronjobs: "job",
   roles: "role",
+  teams: "team",
+  machine: "agent",
+  machines: "agent",
   secrets: "secret",
   hooks: "hook",
   webhook: "hook",
@@ -47,6 +50,26 @@ const NOUNS: Readonly<Record<string, string>> = {
 
 /** Each noun that has one of these verbs accepts the other word too. The help shows the value. */
 export const SYNONYMS: Readonly<Record<string, string>> = { add: "create", remove: "delete" };
+
+/** What `create` and `delete` mean for the nouns whose commands have other names. */
+const OWN_VERBS: Readonly<Record<string, string>> = {
+  "service create": "service deploy",
+  "runs create": "runs submit",
+  "runs delete": "runs kill",
+  "task delete": "task kill",
+  "secret create": "secret set --new",
+  "agent create": "token create --kind join",
+  "agent delete": "agent retire",
+  "team create": "team set",
+  "quota create": "quota set",
+  "issuer create": "issuer set",
+  "maintenance create": "maintenance schedule",
+  "maintenance delete": "maintenance cancel",
+  "framework delete": "framework teardown",
+  "token delete": "token revoke",
+  "context create": "login",
+  "context delete": "logout",
+};
 
 const VERBS: Readonly<Record<string, readonly string[]>> = {
   ls: ["list"],
@@ -148,6 +171,8 @@ function expandWords(
       if (isKnown(`${thing} ${name}`)) return [thing, name, ...rest];
       // "task logs web" means "logs web".
       if (thing === "task" && isKnown(name)) return [name, ...rest];
+      const own = lookUp(OWN_VERBS, `${thing} ${name}`);
+      if (own !== undefined) return [...own.split(" "), ...rest];
     }
   }
   if (second === "" && noun(first) !== first && isKnown(`${noun(first)} list`)) {
@@ -161,7 +186,7 @@ function expandWords(
   return whole === undefined ? undefined : [...whole.split(" "), ...words.slice(1)];
 }
 
-/** Other tools' verbs for removal. Not every noun has `delete`, so they only get a suggestion. */
+/** Other tools' verbs may mean stopping or deleting, so they only get a suggestion. */
 const REMOVE_VERBS = ["delete", "rm", "remove", "stop", "cancel", "terminate", "destroy", "purge"];
 
 const REMOVE_COMMANDS: Readonly<Record<string, string>> = {

@@ -2,7 +2,7 @@
 import type { Flags } from "../command.ts";
 
 export const concernFlags = {
-  role: { kind: "text", placeholder: "ROLE", help: "filter by role, including its subroles" },
+  role: { kind: "text", placeholder: "TEAM", help: "filter by team, including its subteams" },
   framework: { kind: "text", placeholder: "NAME", help: "filter by framework name or ID" },
   agent: { kind: "text", placeholder: "NAME", help: "filter by agent hostname or ID" },
   task: {

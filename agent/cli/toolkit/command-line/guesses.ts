@@ -49,12 +49,11 @@ const ADVICE: ReadonlyMap<string, string> = new Map(
     rollout:
       'Use "rimrock service wait", "rimrock service versions", "rimrock service rollback" or ' +
       '"rimrock service restart".',
-    "service create": CREATE,
+    "fleet create": 'Describe the fleet in a file, and run "rimrock fleet serve FILE".',
     "service validate": VALIDATE,
     "service edit": EDIT,
     "service update": EDIT,
     "service set-env": EDIT,
-    "secret create": 'To create or replace a secret, run "rimrock secret set NAME".',
     "job validate": VALIDATE,
     "files put": 'To copy a file into a running task, run "rimrock cp FILE TASK:PATH".',
     "job create -f": 'To create a job from a file, run "rimrock apply -f FILE".',

@@ -71,7 +71,7 @@ export function flagLines(flags: Flags): string[] {
   return tableLines(
     Object.entries(flags).map(([name, flag]) => {
       const short = flag.short === undefined ? "" : `-${flag.short}, `;
-      const long = spellingsOf(name).map((spelling) => `--${spelling}`);
+      const long = spellingsOf(name, flag).map((spelling) => `--${spelling}`);
       return [`${short}${long.join(", ")} ${flag.placeholder ?? ""}`.trimEnd(), helpText(flag)];
     }),
   );

@@ -197,14 +197,15 @@ export function describeArgumentError(error: ArgumentError, flags: Flags, comman
   }
   const { code, name } = error;
   if (code === "SWITCH_WITH_VALUE") return `--${name} takes no value`;
-  return `--${name} needs a value: --${name} ${flags[name]?.placeholder}`;
+  const [shown] = spellingsOf(name, flags[name]);
+  return `--${shown} needs a value: --${shown} ${flags[name]?.placeholder}`;
 }
 
 export function valuesOf(flags: Flags, given: Arguments["given"]): Result<AnyFlagValues, string> {
   const values: Record<string, FlagValue> = {};
   for (const [name, flag] of Object.entries(flags)) {
     const value = flagValue(flag, given.get(name));
-    if (!value.ok) return err(`--${name} ${value.error}`);
+    if (!value.ok) return err(`--${spellingsOf(name, flag)[0]} ${value.error}`);
     values[name] = value.value;
   }
   return ok(values);

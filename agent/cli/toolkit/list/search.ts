@@ -17,7 +17,7 @@ const common = {
   state: texts("STATE", "filter by state, or by a group of states such as live or ended"),
   text: text("WORDS", "search for these words in IDs, names and messages"),
   name: text("NAME", "filter by exact name"),
-  role: text("ROLE", "filter by role, including its subroles"),
+  role: text("TEAM", "filter by team, including its subteams"),
   since: text("TIME", "only those changed since TIME (a timestamp, or an age like 2h)"),
   until: text("TIME", "only those last changed before TIME"),
   sort: text("KEY", "sort by KEY, such as name, state or since; -KEY reverses the order"),

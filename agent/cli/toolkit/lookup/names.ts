@@ -92,7 +92,7 @@ export function onlyService(word: string, ids: readonly string[]): string {
 }
 
 export function groupNotice(word: string, ids: readonly string[]): string {
-  return `using the group /${word}; for one service, use its full name: ${lastOf(ids, LISTED)}`;
+  return `using the project /${word}; for one service, use its full name: ${lastOf(ids, LISTED)}`;
 }
 
 /** The services below a group, such as a Compose project. Empty if `word` names no group. */

@@ -107,7 +107,7 @@ function hintFor(error: SchedulerError): string {
   if (isOurs)
     return "Apache Mesos does not support this request, and an older Rimrock may not either";
   if (code === "REFUSED" && message.includes(KNOWN.notAuthorized)) {
-    return 'list your roles with "rimrock whoami", and choose one with "rimrock run --role ROLE"';
+    return 'list your teams with "rimrock whoami", and choose one with "rimrock run --team TEAM"';
   }
   if (status === 429 || error instanceof TokenError) return "";
   if (status === undefined && isUntrusted(message)) return TRUST_ADVICE;

@@ -228,7 +228,7 @@ export function tasksPerInstance({ tasks, instances }: RunRow): number {
  */
 export function holderOf({ owner, author, role }: RunRow): Holder {
   if (role === RUN_DEFAULTS.role || (owner !== undefined && isTenant(author))) return owner;
-  return `${owner ?? "anonymous"} in the role ${role}`;
+  return `${owner ?? "anonymous"} in the team ${role}`;
 }
 
 /** Undefined once the time has come. */

@@ -102,7 +102,7 @@ function targetsOf(
     if (volume.state !== "detached" || volume.role !== role || volume.agent_id !== agentId)
       refuse(
         409,
-        `Cannot restore into ${volume.name}: the volumes must be detached, on one agent, and in the role '${role}'.`,
+        `Cannot restore into ${volume.name}: the volumes must be detached, on one agent, and in the team '${role}'.`,
       );
   }
   return { agentId, volumeIds: found.map(({ volume }) => volume.id) };

@@ -161,10 +161,7 @@ export function remove(asking: Asking<"POST /services/delete">): Promise<Changed
   const id = idOf(given);
   // A script with an unset variable would send "/".
   if (id === ROOT)
-    refuse(
-      400,
-      "The root group '/' cannot be deleted. Delete its services and groups individually.",
-    );
+    refuse(400, "The root '/' cannot be deleted. Delete its services and projects individually.");
   const kept = volumes && !groupOf(visit.state(), id) ? volumesBelow(visit, id) : [];
   const names = kept
     .flatMap((it) => (it.shared_by && it.state === "kept" ? it.name : []))
@@ -188,9 +185,9 @@ export function transfer(asking: Asking<"POST /services/transfer">): Transferred
   const { id: given, to } = parametersOf(asking, { id: anyText, to: anyText });
   const [id, owner] = [idOf(given), required(to, "to")];
   if (!mayTransfer(visit.caller)) refuse(403, ONLY_OPERATORS);
-  if (id === ROOT) refuse(400, "The root group '/' cannot be transferred. Name a project.");
+  if (id === ROOT) refuse(400, "The root '/' cannot be transferred. Name a project.");
   // A `*` would make a pattern of it in the grants of secrets.
-  if (!/^[^\s\p{C}*]{1,200}$/u.test(owner)) refuse(400, "'to' must be the name of a principal.");
+  if (!/^[^\s\p{C}*]{1,200}$/u.test(owner)) refuse(400, "'to' must be the name of a user.");
   if (listServices(visit.state(), visit.caller, id).length === 0) serviceNamed(visit, id);
   accepted(visit.command({ type: "TRANSFER", id, owner }));
   const specs = servicesToTransfer(visit.state(), id).map(({ spec }) => spec);

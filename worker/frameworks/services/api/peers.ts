@@ -148,9 +148,9 @@ function admit(visit: ServicesVisit, body: unknown): string {
   const caller = guest && { ...guest, acls: visit.caller.acls };
   const spec = (services.find(({ id }) => id === service) ?? services[0])?.spec;
   if (!spec || (caller && !services.every((it) => mayChange(caller, ownedOf(it)))))
-    refuse(403, `the group ${group} has no services on it, or you may not change them`);
+    refuse(403, `the project ${group} has no services on it, or you may not change them`);
   if (services.some((it) => it.spec.role !== spec.role))
-    refuse(409, `the services of ${group} have several roles; use the role of those to reach`);
+    refuse(409, `the services of ${group} have several teams; use the team of those to reach`);
   const obstacle = !guest && obstacleOf(state, spec)(agentId);
   if (obstacle) refuse(409, `the agent is ${obstacle}`);
   // Jobs and runs are placed without regard to the project, and move on after this refusal.

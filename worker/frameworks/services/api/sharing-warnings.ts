@@ -30,7 +30,7 @@ export function sharingWarnings(visit: ServicesVisit, spec: RunSpec): readonly s
         maySee(visit.caller, ownedOfStray(state, it)),
       );
     if (other)
-      return `The shared volume '${name}' starts empty. Earlier data is in ${volumeNameOf(other)}, in the role '${other.role}'.`;
+      return `The shared volume '${name}' starts empty. Earlier data is in ${volumeNameOf(other)}, in the team '${other.role}'.`;
     const reserved = known?.sizeMb ?? size;
     return size > reserved
       ? `The shared volume '${name}' keeps its reservation of ${reserved} MiB: 'size' applies only to a new volume.`

@@ -176,7 +176,7 @@ export async function startRename(asking: Asking<"POST /volumes/rename">): Promi
   if (group && service) refuse(400, "Specify either a group or a service.");
   if (instance && !service) refuse(400, "A shared volume has no instance. Omit --instance.");
   if (role !== undefined && (role === "*" || checkRole(role) !== undefined))
-    refuse(400, `A volume cannot be in the role '${cutText(role, 200)}'.`);
+    refuse(400, `A volume cannot be in the team '${cutText(role, 200)}'.`);
   for (const folder of [from_folder, to_folder])
     if (folder?.split("/").some((it) => /^\.{0,2}$/.test(it)))
       refuse(400, "A folder must be a relative path inside its volume, such as var/lib/data.");

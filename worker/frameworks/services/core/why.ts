@@ -131,7 +131,7 @@ function awaitingText(state: State, id: string, awaited: string): string {
     services.get(id)?.owner !== services.get(awaited)?.owner &&
     services.get(id)?.spec.role !== services.get(awaited)?.spec.role
   )
-    return "Waiting for a dependency in another role to become ready.";
+    return "Waiting for a dependency in another team to become ready.";
   if (services.get(awaited)?.spec.rimrock.step)
     return `Waiting for the step ${awaited} to complete. See: rimrock service show ${awaited}`;
   const { goal = "become ready" } = unmetCondition(state, id) ?? {};

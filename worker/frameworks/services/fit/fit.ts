@@ -305,13 +305,13 @@ function withPreemption(state: State, { quota }: FitCheck, spec: RunSpec, misfit
   const covered = quota.withinLent(spec.role, amountsOf(spec, 1), count);
   if (covered === count) {
     const why =
-      `Role '${topRole(spec.role)}' has lent part of its guarantee to preemptible roles. ` +
+      `Team '${topRole(spec.role)}' has lent part of its guarantee to preemptible teams. ` +
       "The service may preempt their tasks, and then starts after their notice.";
     return { impossible: false, preempts: true, why };
   }
   if (covered <= instancesOfService(state, spec.id).filter(({ launch }) => launch).length)
     return misfit;
-  const part = `The service may preempt tasks, but its role's guarantee covers only ${covered} of its ${count} instances.`;
+  const part = `The service may preempt tasks, but its team's guarantee covers only ${covered} of its ${count} instances.`;
   return { ...misfit, why: `${misfit.why} ${part}` };
 }
 
@@ -328,7 +328,7 @@ function overCapacity(check: FitCheck, needs: Needs, spec: RunSpec): string | un
   if (sentence === undefined || !/insufficient/i.test(sentence)) return sentence;
   const roles = check.survey.machines.flatMap(({ reserved }) => Object.keys(reserved));
   const other = roles.find((role) => !mayUse(spec.role, role));
-  return other ? `${sentence} Resources reserved for role '${other}' are not counted.` : sentence;
+  return other ? `${sentence} Resources reserved for team '${other}' are not counted.` : sentence;
 }
 
 function kindOf({ rimrock }: RunSpec): { readonly servesAgent: boolean } {
@@ -348,7 +348,7 @@ function overOneAgent(
   if (spreads || (machines.length === 0 && check.fleetRoom.fleets.length > 0)) return undefined;
   const others = project.slice(1).map((it) => ({ spec: it, author }));
   const why = check.overCapacity(jointNeeds({ spec, author }, others), 1);
-  return why && `The services of its group must fit on one agent together. ${why}`;
+  return why && `The services of its project must fit on one agent together. ${why}`;
 }
 
 function takeRoom(state: State, check: FitCheck, wish: Wish, needs: Needs): string | undefined {

@@ -11,7 +11,7 @@ import { awaitsTimeLimits, type Preemption } from "./forecast.ts";
 export const AGENT_ADVICE = "To make room, add an agent that the service can use.";
 
 export const SURGE_TEXT =
-  "To start all new instances at once, the update may preempt tasks of preemptible roles.";
+  "To start all new instances at once, the update may preempt tasks of preemptible teams.";
 
 /** `roles` are those that the caller sees. With `reclaims`, the work may take its fair share. */
 export function roomAdvice(
@@ -30,8 +30,8 @@ export function roomAdvice(
       Object.entries(guarantee).every(([kind, it]) => (consumed[kind] ?? 0) <= it));
   if (others.length > 0 && others.every(hasNoMore)) return AGENT_ADVICE;
   return (
-    "To make room, add an agent, or let the service preempt another team's batch work: run `rimrock role preemptible TEAM=30s`" +
-    `${reclaims ? ", and if the service's fair share is not enough, also" : " and"} \`rimrock role priority TEAM=${priority - 1}\`.`
+    "To make room, add an agent, or let the service preempt another team's batch work: run `rimrock team set TEAM --preemptible 30s`" +
+    `${reclaims ? ", and if the service's fair share is not enough, also" : " and"} \`rimrock team set TEAM --priority ${priority - 1}\`.`
   );
 }
 

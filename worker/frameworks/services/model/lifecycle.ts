@@ -35,7 +35,7 @@ export function* lifecycleProblems(spec: RunSpec): Problems {
     yield ["/rimrock/maxRestarts", "needs 'restart: on-failure'"];
   for (const id of conditionsOf(spec).keys())
     if (parentOf(id) !== parentOf(spec.id) || !dependenciesOf(spec).includes(id))
-      yield ["/rimrock/dependsOn", `'${id}' must be in the same group, and in 'dependencies'`];
+      yield ["/rimrock/dependsOn", `'${id}' must be in the same project, and in 'dependencies'`];
   if (spec.rimrock.checkRules && isPod(spec))
     yield ["/rimrock/checkRules", "is not supported for pods"];
   if (!mayExit(spec)) return;

@@ -83,7 +83,7 @@ export function* privateNetworkProblems(spec: RunSpec): Problems {
     return;
   }
   if (spec.networks[0]?.project)
-    yield ["/networks", "cannot name a project: a service joins that of its own group"];
+    yield ["/networks", "cannot name a project: a service joins the network of its own"];
   if (hasCustomExecutor(spec))
     yield ["/executor", `cannot join ${PRIVATE_NETWORK}; remove it, or use bridge mode`];
   if (routesOf(spec).some(({ port }) => !isRoutablePort(spec, port)))

@@ -21,6 +21,6 @@ export function* projectProblems(spec: RunSpec, stored: RunSpec = spec): Problem
   if (sharedVolumesOf(spec).length === 0) return;
   if (spec.role === "*") yield ["/role", "must not be '*' for a service with a shared volume"];
   if (stored.role !== spec.role && sharedVolumesOf(stored).length > 0)
-    yield ["/role", `cannot change: the service's shared volumes are in the role '${stored.role}'`];
+    yield ["/role", `cannot change: the service's shared volumes are in the team '${stored.role}'`];
   if (hasCustomExecutor(spec)) yield ["/executor", "cannot be used with a shared volume"];
 }

@@ -41,7 +41,7 @@ export function sourceProblem(
   const launched = definitionAt(state, instance.serviceId, instance.version);
   if (!isSameJson(ownedOf(launched), source.grant)) {
     return (
-      `the owner, role or user of ${source.id} has changed since ${poolId} was deployed; ` +
+      `the owner, team or Unix user of ${source.id} has changed since ${poolId} was deployed; ` +
       `deploy ${poolId} again to authorize the command`
     );
   }

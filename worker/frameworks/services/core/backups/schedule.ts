@@ -149,7 +149,7 @@ function reviewTask(turn: Turn, task: BackupTaskRow, service: Definition | undef
     failTask(
       turn,
       task,
-      why ?? `the agent is down or drained, or is not offered to the role '${role}'`,
+      why ?? `the agent is down or drained, or is not offered to the team '${role}'`,
     );
 }
 

@@ -121,7 +121,7 @@ export function dependencyWarnings(
         .find(Boolean);
     return [
       missing &&
-        `These dependencies are ignored, because no such service or group exists: ${missing}. ` +
+        `These dependencies are ignored, because no such service or project exists: ${missing}. ` +
           "Check the names. A service cannot depend on a job; run the job first.",
       late &&
         `The dependency ${late} has not finished deploying, and this deployment does not wait for it. ` +

@@ -30,5 +30,5 @@ export function foreignProjectRefusal(
       .flatMap(({ members }) => members)
       .some(({ project, tenant }) => tenant && tenant !== owner && project === projectOf(spec));
   if (!isShared) return undefined;
-  return `${spec.id} would share a private network with another principal's tasks. Use a group or role of your own.`;
+  return `${spec.id} would share a private network with another user's tasks. Use a project or team of your own.`;
 }

@@ -129,7 +129,7 @@ export function takeoverRefusal(state: State, change: TreeChange): string | unde
     const isForeign = (other: RunSpec): boolean => teamOf(other.role) !== teamOf(spec.role);
     const clash = stored === undefined && nameClash(spec, after, isForeign);
     if (clash)
-      return `${spec.id} would have the name ${clash}, which a service in another role has. Choose another name for the service.`;
+      return `${spec.id} would have the name ${clash}, which a service in another team has. Choose another name for the service.`;
     for (const published of spec.rimrock.publish ?? []) {
       const [key, user] = [
         portKeyOf(published),
@@ -143,7 +143,7 @@ export function takeoverRefusal(state: State, change: TreeChange): string | unde
     for (const { host } of routesOf(spec).filter((route) => !had.has(routeText(route)))) {
       const local = after.localOwnerOf(host);
       if (local && isForeign(local))
-        return `${spec.id} would take ${host}, the local URL of a service in another role. Choose another host.`;
+        return `${spec.id} would take ${host}, the local URL of a service in another team. Choose another host.`;
       // A new service is the youngest, and so wins nothing.
       if (stored === undefined) continue;
       const { winners, lost } = after.contestFor(host);
@@ -159,7 +159,7 @@ export function takeoverRefusal(state: State, change: TreeChange): string | unde
           ),
       );
       if (taken !== undefined)
-        return `${spec.id} would take ${taken}, which a service in another role has. Remove the host from that service first, or choose another.`;
+        return `${spec.id} would take ${taken}, which a service in another team has. Remove the host from that service first, or choose another.`;
     }
   }
   return portClash(state, change, changedIds);
@@ -182,7 +182,7 @@ function portClash(
       // Placement does not keep two services apart, and `localhost` stands for several addresses.
       const owner = others.find((it) => !it.ip || !ip || it.ip === ip || !isOwn(it.spec))?.spec;
       if (owner === undefined) continue;
-      const name = isOwn(owner) ? owner.id : "a service in another role";
+      const name = isOwn(owner) ? owner.id : "a service in another team";
       return `${spec.id} cannot publish port ${key}, because ${name} does. Choose another port, or give both services hostnames with rimrock.hosts.`;
     }
   }

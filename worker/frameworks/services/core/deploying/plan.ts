@@ -270,7 +270,7 @@ function changeRefusal(
     ...change.groups.flatMap(({ id }) => servicesBelow(state, id)),
   ];
   if (!touched.every((service) => mayChange(caller, ownedOf(service)))) {
-    return deny("Not authorized to change a service that belongs to another principal or role.");
+    return deny("Not authorized to change a service that belongs to another user or team.");
   }
   for (const spec of change.specs) {
     const ofVolumes =

@@ -40,7 +40,7 @@ export function transfer(
     return err({ code: "FORBIDDEN", reason: ONLY_OPERATORS });
   if (single && isInProject(single.spec)) {
     const advice =
-      parentOf(id) === ROOT ? "It cannot be transferred" : "Transfer that group instead";
+      parentOf(id) === ROOT ? "It cannot be transferred" : "Transfer that project instead";
     const reason = `${id} may share volumes and a network with the other services of ${parentOf(id)}. ${advice}.`;
     return err({ code: "FORBIDDEN", reason });
   }

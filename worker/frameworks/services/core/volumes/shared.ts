@@ -214,7 +214,7 @@ export function whyNoVolumes(
     if (isOnLostAgent(state, volume))
       return (
         `${subject} is on agent ${hostname}, which is unreachable. ${instanceAdvice(state, spec, instance, nowMs)} ` +
-        `If the machine is permanently down, you can start the group elsewhere with empty volumes: ` +
+        `If the machine is permanently down, you can start the project elsewhere with empty volumes: ` +
         `rimrock service kill ${spec.id} ${instanceName(instance)} --replace`
       );
     if (!instance.launch && agentId !== (instance.site ?? volumes[0])?.agentId)

@@ -34,7 +34,7 @@ export function sharingRefusal(state: State, caller: Identity, spec: RunSpec): s
   });
   return (
     foreign &&
-    `Not authorized to mount the shared volume '${foreign.name}' of ${parentOf(spec.id)}, which belongs to another principal.`
+    `Not authorized to mount the shared volume '${foreign.name}' of ${parentOf(spec.id)}, which belongs to another user.`
   );
 }
 
@@ -53,7 +53,7 @@ export function tenantVolumeRefusal(
   const name = addedNames(state, spec).find(isForeign);
   return (
     name &&
-    `${spec.id} would share the volume '${name}' of ${parentOf(spec.id)} with another principal. Use another name, or a group or role of your own.`
+    `${spec.id} would share the volume '${name}' of ${parentOf(spec.id)} with another user. Use another name, or a project or team of your own.`
   );
 }
 
@@ -81,7 +81,7 @@ export function secondWriterRefusal(state: State, change: TreeChange): string | 
       if (other)
         return (
           `${spec.id} and ${other.id} would both write to the shared volume '${name}', but each runs as a single copy, as a database does. ` +
-          "Give the volume another name, mount it read-only, or delete the other service. To share it on purpose, apply both in the file of a named group."
+          "Give the volume another name, mount it read-only, or delete the other service. To share it on purpose, apply both in the file of a named project."
         );
     }
   }

@@ -80,11 +80,11 @@ export function volumeRefusal(state: State, caller: Identity, spec: RunSpec): st
   if (!mayChange(caller, ownedOf(before)))
     return (
       `Not authorized to use the service ID '${id}': ` +
-      `volumes are still kept for a deleted service with that ID, which belonged to another principal or role.`
+      `volumes are still kept for a deleted service with that ID, which belonged to another user or team.`
     );
   const isResized = !isSameJson(volumeSizesOf(before.spec), volumeSizesOf(spec));
   return isResized && !isAuthorized(caller, { type: "RESIZE_VOLUME", role })
-    ? `Not authorized to resize volumes in the role '${role}'.`
+    ? `Not authorized to resize volumes in the team '${role}'.`
     : undefined;
 }
 
@@ -320,7 +320,7 @@ function findReplaced(
   const isUsable = length > 0 && length === Math.min(held.length, named.length);
   if (spec.role !== role || !isUsable)
     return conflict(
-      `Service '${id}' does not define the volumes ${pathsOf(volumes).join(", ")} in role '${role}'. ` +
+      `Service '${id}' does not define the volumes ${pathsOf(volumes).join(", ")} in team '${role}'. ` +
         `Give it a name that the service defines: rimrock volume rename ${volumeNameOf(stray)} NAME --service ${id}`,
     );
   const member = spec.rimrock.set && memberInId(stray.id);
