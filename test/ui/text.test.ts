@@ -11,8 +11,8 @@ import { parseAnswer, sentenceOf } from "../../worker/ui/text/answers.ts";
 import { wayBack } from "../../worker/ui/text/audit.ts";
 import { declinedText } from "../../worker/ui/text/declined.ts";
 import { inOldOrder, windowAround } from "../../worker/ui/text/filters.ts";
-import { LineSplitter, spansOf } from "../../worker/ui/text/log-lines.ts";
-import { blankRole, parseAmounts, roleTree } from "../../worker/ui/text/roles.ts";
+import { LineSplitter, spansOf, withOpenCodes } from "../../worker/ui/text/log-lines.ts";
+import { parseAmounts } from "../../worker/ui/text/roles.ts";
 
 afterEach(() => void vi.useRealTimers());
 
@@ -44,6 +44,24 @@ test("of a line's escape codes only colours and emphasis remain", () => {
     { text: "<b>", classes: "" },
     { text: "red", classes: "ansi-red ansi-bold" },
   ]);
+});
+
+test.each([
+  ["38;5;196", "ansi-red"],
+  ["38;2;80;160;255", "ansi-blue"],
+  ["33", "ansi-yellow"],
+  ["36", "ansi-cyan"],
+  ["30;42", "ansi-green"],
+  ["90", "ansi-gray"],
+  ["97", ""],
+  ["2", "ansi-dim"],
+])("the code %s has the readable style '%s'", (code, classes) => {
+  expect(spansOf(`\x1b[${code}mtext`)).toEqual([{ text: "text", classes }]);
+});
+
+test("a color lasts over several lines, until its reset", () => {
+  const lines = withOpenCodes(["\x1b[31ma", "b", "c\x1b[0m", "d"]).flatMap(spansOf);
+  expect(lines.map(({ classes }) => classes)).toEqual(["ansi-red", "ansi-red", "ansi-red", ""]);
 });
 
 test("a name in a command stays one word", () => {
@@ -95,23 +113,6 @@ test("the window covers the screen, and held rows change without moving", () => 
     ]);
   }
   expect(inOldOrder(["a1", "b1"], ["c1", "b2"], ([key]) => key)).toEqual(["a1", "b2"]);
-});
-
-test("the role tree adds parents, and invents no share for them", () => {
-  const busy = (name: string, weight: number) => ({
-    ...blankRole(name),
-    weight,
-    frameworks: ["f"],
-    allocated: { cpus: 1 },
-  });
-  const tree = roleTree([busy("a/y", 3), busy("b", 1), busy("a/x", 1), blankRole("idle")]);
-  expect(tree.map(({ name, isListed, held }) => `${name} ${isListed} ${held.cpus ?? 0}`)).toEqual([
-    "a false 2",
-    "a/x true 1",
-    "a/y true 1",
-    "b true 1",
-    "idle true 0",
-  ]);
 });
 
 test("a quota's way back restores what it was", () => {

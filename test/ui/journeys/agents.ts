@@ -69,9 +69,12 @@ export const journeys: Journeys = {
 
     await button(page, "Reactivate…").click();
     await confirm(page, "Reactivate");
+    await button(page, "More").click();
+    await inspect("agent-menu");
     await button(page, "Deactivate…").click();
     await confirm(page, "Deactivate");
     await shows(page, "deactivated", 0);
+    await button(page, "More").click();
     await button(page, "Mark gone…").click();
     await page.getByText("No tasks are affected").waitFor();
     expect(await button(page, "Mark gone").isDisabled()).toBe(true);
@@ -114,6 +117,7 @@ export const journeys: Journeys = {
     const held = new Promise<void>((resolve) => (release = resolve));
     await visit(`agents/${id}`);
     await page.route("**/api/v1", (route) => held.then(() => route.continue()));
+    await button(page, "More").click();
     await button(page, "Mark gone…").click();
     await dialog.getByLabel("to confirm").fill("old-1");
     await dialog.getByText("pinned by its persistent volume").waitFor();
@@ -181,18 +185,21 @@ export const journeys: Journeys = {
     const stale = async () => (await operator.records.search("agents", { name: "stale-1" })).agents;
     await expect.poll(stale, { timeout: 90_000 }).toHaveLength(1);
     await visit("agents/stale-1");
+    await button(page, "More").click();
     await button(page, "Upgrade…").click();
     await dialog.getByText("Choosing Upgrade again is safe").waitFor();
     await inspect("agent-upgrade");
     await button(page, "Upgrade").click();
     await dialog.getByText("Waiting for stale-1 to restart").waitFor();
     await page.reload();
+    await button(page, "More").click();
     await button(page, "Upgrade…").click();
     const upToDate = dialog.getByText("This agent is up to date");
     // The machine goes on by itself, and may finish before the click.
     await Promise.any([confirm(page, "Upgrade"), upToDate.waitFor()]);
     expect(readFileSync(file).equals(current)).toBe(true);
     await page.reload();
+    await button(page, "More").click();
     await button(page, "Upgrade…").click();
     await upToDate.waitFor();
     expect(await button(page, "Upgrade").isDisabled()).toBe(true);

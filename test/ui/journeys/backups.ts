@@ -82,7 +82,7 @@ export const journeys: Journeys = {
     const label = hostname === "node-1" ? "node-2" : "node-1";
     await visit("volumes?text=ledger");
     await page.getByRole("button", { name: /^Move/ }).click();
-    await dialog.getByLabel("Agent").selectOption({ label });
+    await dialog.getByLabel("Machine").selectOption({ label });
     await inspect("backups-move");
     await confirm("Move");
     await page.getByRole("row", { name: new RegExp(`in-use.*${label}`) }).waitFor();

@@ -13,7 +13,7 @@ export const journeys: Journeys = {
       succeed(rimrock(["weight", "set", `${role}=2`, "--master", url]));
     const tabs = [page];
     while (tabs.length < 7) tabs.push(await page.context().newPage());
-    for (const tab of tabs) await tab.goto(`${url}/ui/roles`);
+    for (const tab of tabs) await tab.goto(`${url}/ui/teams`);
     await weigh("before");
     for (const tab of tabs) await tab.getByRole("link", { name: "before" }).waitFor();
     expect((await (await fetch(`${url}/metrics/snapshot`)).json())["rimrock/events/readers"]).toBe(
@@ -26,12 +26,12 @@ export const journeys: Journeys = {
     await page.getByText(/as of .*, reconnecting/).waitFor();
     expect(await page.getByRole("link", { name: "before" }).count()).toBe(1);
     await inspect("lost");
-    await late.getByRole("link", { name: "Maintenance" }).click();
+    await late.getByRole("link", { name: "Machines" }).click();
     await late.getByText("will load when the connection is restored").waitFor();
     await startCluster({ agents: 0, dataDir, port: Number(new URL(url).port) });
     await weigh("after");
     await page.getByRole("link", { name: "after" }).waitFor();
-    await late.getByText("No maintenance is scheduled").first().waitFor();
+    await late.getByText("No machines").first().waitFor();
     await page.getByText("live", { exact: true }).waitFor();
     await page.getByRole("link", { name: "Overview" }).click();
     await page.getByRole("heading", { name: "Three steps to your first service" }).waitFor();

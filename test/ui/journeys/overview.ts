@@ -27,7 +27,7 @@ export const journeys: Journeys = {
     await follow("1 running");
     await page.waitForURL(/services\?state=running$/);
     await follow("Events");
-    await page.getByRole("navigation", { name: "Kinds" }).getByText("Agents").click();
+    await page.getByRole("navigation", { name: "Kinds" }).getByText("Machines").click();
     await page
       .getByRole("row", { name: /service\./ })
       .first()

@@ -96,6 +96,7 @@ export const journeys: Journeys = {
       await page.getByRole("log").getByText(text).first().waitFor();
     await inspect("project-logs");
 
+    await follow("Services");
     await follow("Domains");
     await page.getByRole("row", { name: /bakery.example.com.*\/bakery\/web/ }).waitFor();
     await inspect("domains");

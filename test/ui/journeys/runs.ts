@@ -23,11 +23,11 @@ export const journeys: Journeys = {
     await expect.poll(() => page.getByLabel("CPUs").inputValue()).toBe("9999");
     await command.fill(`echo '${MARKUP}'`);
     await page.reload();
-    await page.getByText(/The run would be pending.*Insufficient CPU.*needs 9,999/).waitFor();
+    await page.getByText(/The run would wait.*Insufficient CPU.*needs 9,999/).waitFor();
     await press("Run");
     await heading("greet");
     await badge("pending");
-    await page.getByText("1 among the runs of role *").waitFor();
+    await page.getByText("1 among the runs of team *").waitFor();
     await page.getByText(/Insufficient CPU.*needs 9,999/).waitFor();
     await visit("runs?state=waiting");
     const link = page.getByRole("link", { name: /^greet-/ });
@@ -40,7 +40,7 @@ export const journeys: Journeys = {
 
     await press("Run again…");
     await page.getByLabel("CPUs").fill("0.01");
-    await page.getByLabel("Required agent attributes").fill("hostname=node-2");
+    await page.getByLabel("Required machine attributes").fill("hostname=node-2");
     await press("Add a task");
     await command.nth(1).fill("true");
     await page.getByText("Can start now").waitFor();

@@ -75,7 +75,7 @@ export const journeys: Journeys = {
     await follow("Definition");
     await page.locator(".definition").getByText("name: /store/cart").waitFor();
     await inspect("service-definition");
-    await follow("Marathon's form");
+    await follow("All fields");
     await page.locator(".definition").getByText('"killSelection"').waitFor();
     await follow("Endpoints");
     await page.keyboard.press("e");

@@ -15,16 +15,23 @@ export const journeys: Journeys = {
       (message) =>
         message.type() === "error" && errors.push([message.text(), message.location().url]),
     );
-    const sidebar = page.getByRole("navigation", { name: "Pages" });
+    const sidebar = page.getByRole("navigation", { name: "Pages", exact: true });
+    const related = page.getByRole("navigation", { name: "Related pages" });
     expect(new Set(pages.map(({ key }) => key)).size).toBe(pages.length);
     await visit("tasks");
     await page.locator("h1").waitFor();
-    for (const { key, title } of pages) {
+    for (const { key, title, parent } of pages) {
       await page.keyboard.type(`g${key}`);
       await page.getByRole("heading", { level: 1, name: title, exact: true }).waitFor();
       await page.locator(".loading").first().waitFor({ state: "detached" });
-      expect(await sidebar.locator('[aria-current="page"]').innerText()).toBe(title);
+      const subject = pages.find(({ path }) => path === parent);
+      expect(await sidebar.locator('[aria-current="page"]').innerText()).toBe(
+        subject?.title ?? title,
+      );
+      if (subject) await related.getByRole("link", { name: subject.title }).click();
+      if (subject) await related.getByRole("link", { name: title }).waitFor();
     }
+    expect(await sidebar.getByRole("link").count()).toBeLessThanOrEqual(12);
     expect(errors).toEqual([]);
   },
 
@@ -42,11 +49,11 @@ export const journeys: Journeys = {
     await inspect("palette-empty");
     await page.keyboard.press("Enter");
     await dialog.getByRole("combobox").fill("node-1");
-    await dialog.getByRole("option", { name: "Agent node-1" }).click();
+    await dialog.getByRole("option", { name: "Machine node-1" }).click();
     await crumbs.getByText("node-1").waitFor();
-    expect(await crumbs.textContent()).toBe("InfrastructureAgentsnode-1");
-    await crumbs.getByRole("link", { name: "Agents" }).click();
-    await heading("Agents");
+    expect(await crumbs.textContent()).toBe("ClusterMachinesnode-1");
+    await crumbs.getByRole("link", { name: "Machines" }).click();
+    await heading("Machines");
   },
 
   "the cluster switcher opens the same page in another cluster": async ({ page, inspect }) => {

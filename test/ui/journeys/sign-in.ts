@@ -68,13 +68,13 @@ export const journeys: Journeys = {
     await page.getByRole("link", { name: "Tokens" }).click();
     expect(await page.evaluate(() => document.cookie)).toBe("");
     await button("New token…").click();
-    await page.getByLabel("Principal").fill("vera");
+    await page.getByLabel("User or program name").fill("vera");
     await button("Create").click();
     const token = await page.getByText(/^eyJ/).innerText();
     await button("Done").click();
     await button("New token…").click();
     await page.getByLabel("Kind").selectOption("team");
-    await page.getByLabel("Team (role)").fill("physics");
+    await page.getByLabel("Team", { exact: true }).fill("physics");
     await inspect("team-token");
     await button("Create").click();
     const line = await page.getByText(/^echo eyJ/).innerText();
@@ -103,7 +103,7 @@ export const journeys: Journeys = {
     await page.getByRole("link", { name: "Sign in with staff" }).click();
     await button("I am carol").click();
     await button("Sign out carol").waitFor();
-    expect(page.url()).toBe(`${url}/ui/roles?role=web`);
+    expect(page.url()).toBe(`${url}/ui/teams/web?tab=settings`);
   },
 
   "tabs share one refresh, which outlasts the provider's outage but not the issuer": async ({

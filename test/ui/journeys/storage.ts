@@ -27,7 +27,7 @@ export const journeys: Journeys = {
     await button("New secret…").click();
     await dialog.getByLabel("Name").fill("vault/key");
     await dialog.getByLabel("Value").fill("old");
-    await dialog.getByLabel("Roles").fill("web");
+    await dialog.getByLabel("Teams").fill("web");
     await inspect("secret-new");
     await confirm("Create");
     await button("New secret…").click();
@@ -39,8 +39,8 @@ export const journeys: Journeys = {
     await press(/vault\/key/, "Replace");
     await dialog.getByLabel("Value").fill(VALUE);
     await confirm("Replace");
-    await press(/vault\/key 2 .*role web/, "Access");
-    await dialog.getByLabel("Roles").fill("batch");
+    await press(/vault\/key 2 .*team web/, "Access");
+    await dialog.getByLabel("Teams").fill("batch");
     await confirm("Save");
     await services.deploy({
       name: "vault",
@@ -49,7 +49,7 @@ export const journeys: Journeys = {
       volumes: [{ name: "data", size: 8 }],
       ...{ cpus: 0.01, mem: 32, constraints: [["hostname", "LIKE", "node-[12]"]] },
     });
-    await row(/vault\/key 2 \/vault operators ?role batch/).waitFor();
+    await row(/vault\/key 2 \/vault operators ?team batch/).waitFor();
     await inspect("secrets");
     const kept = await page.evaluate(() => JSON.stringify([localStorage, sessionStorage]));
     expect(kept + page.url() + (await page.content())).not.toContain("first line");
@@ -62,7 +62,7 @@ export const journeys: Journeys = {
     const { hostname, name } = await volumes.get("/vault");
     await button("New volume…").click();
     await dialog.getByLabel("Service").fill("/vault");
-    await dialog.getByLabel("Agent").fill(hostname === "node-1" ? "node-2" : "node-1");
+    await dialog.getByLabel("Machine").fill(hostname === "node-1" ? "node-2" : "node-1");
     await confirm("Create");
     await press(/detached/, "Restore");
     await dialog.getByLabel("Archive").setInputFiles(archive);

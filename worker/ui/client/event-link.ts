@@ -7,14 +7,14 @@ import { runOf } from "../../protocol/run-tasks.ts";
 import { serviceOf } from "../../protocol/services/framework.ts";
 import {
   agentLink,
-  claimLink,
   frameworkLink,
   jobLink,
   pageLink,
-  roleLink,
   runLink,
   serviceLink,
   taskLink,
+  teamLink,
+  waitingLink,
 } from "./links.ts";
 
 export function eventLink(event: ClusterEvent): string {
@@ -36,8 +36,8 @@ export function eventLink(event: ClusterEvent): string {
     if (job) return jobLink(job.name);
     return run ? runLink(run) : frameworkLink(task.framework.id);
   }
-  if ("claim" in event) return claimLink(claimRef(event.claim));
-  if ("role" in event) return roleLink(event.role);
+  if ("claim" in event) return waitingLink(claimRef(event.claim));
+  if ("role" in event) return teamLink(event.role);
   if ("hook" in event) return pageLink("events", { tab: "hooks" });
   if ("token" in event) return pageLink("tokens");
   if ("fleet" in event) return pageLink("fleets");

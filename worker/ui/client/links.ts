@@ -34,13 +34,23 @@ export function jobLink(name: string, parameters?: object): string {
   return pageLink(`jobs/${encodeURIComponent(name)}`, parameters);
 }
 
-export function roleLink(role: string): string {
-  return pageLink("roles", { role });
+export function teamLink(name: string, parameters?: object): string {
+  return pageLink(`teams/${encodeURIComponent(name)}`, parameters);
 }
 
-/** `ref` is a `claimRef`. */
-export function claimLink(ref: string): string {
-  return pageLink("queue", { claim: ref });
+/** All teams' waiting work. A `claimRef` opens one entry. */
+export function waitingLink(claim?: string): string {
+  return pageLink("teams", { tab: "waiting", claim });
+}
+
+/** Where the address of a page that Teams replaced leads. Undefined for any other address. */
+export function movedLink({ pathname, search, searchParams }: URL): string | undefined {
+  const page = pathname.slice(HOME.length).replace(/\/$/, "");
+  const [role, claim] = [searchParams.get("role"), searchParams.get("claim") || undefined];
+  if (page === "sharing") return pageLink("teams") + search;
+  if (page === "roles") return role ? teamLink(role, { tab: "settings" }) : pageLink("teams");
+  if (page === "queue") return role ? teamLink(role, { claim }) : waitingLink(claim);
+  return undefined;
 }
 
 /** Stands for the form. Every run's id has a suffix. */

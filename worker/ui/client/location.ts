@@ -1,6 +1,9 @@
 /** Moves between pages without loading the document again. */
-import { HOME } from "./links.ts";
+import { HOME, movedLink } from "./links.ts";
 import { Store, useStore } from "./store.ts";
+
+const moved = movedLink(new URL(location.href));
+if (moved) history.replaceState(null, "", moved + location.hash);
 
 export const currentUrl = new Store(new URL(location.href));
 

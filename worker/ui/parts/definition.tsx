@@ -29,10 +29,9 @@ export function Definition({ noun, name, definition }: DefinitionProps) {
     },
     { keys: [long, isLong] },
   );
-  const longName = noun === "service" ? "Marathon's form" : "All fields";
   const aside = (
     <span class="words">
-      <a href={linkWith({ form: isLong ? "" : "long" })}>{isLong ? "Short form" : longName}</a>
+      <a href={linkWith({ form: isLong ? "" : "long" })}>{isLong ? "Short form" : "All fields"}</a>
       <button
         type="button"
         class="link"

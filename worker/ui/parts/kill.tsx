@@ -49,8 +49,8 @@ export function confirmKill(given: readonly TaskRecord[]): void {
         ))}
       </ul>
       <p>
-        Killing a task also kills the other tasks in its pod or task group. The task's framework is
-        notified and may restart it.
+        Killing a task also kills the other tasks in its pod. The task's framework is notified and
+        may restart it.
       </p>
     </Confirm>,
   );

@@ -59,7 +59,12 @@ interface AgentChoiceProps {
   onAgent(id: string): void;
 }
 
-export function AgentChoice({ label = "Agent", placeholder, exceptId, onAgent }: AgentChoiceProps) {
+export function AgentChoice({
+  label = "Machine",
+  placeholder,
+  exceptId,
+  onAgent,
+}: AgentChoiceProps) {
   const read = useRead(() => allAgents({ state: ["active"], fields: ["id", "hostname"] }));
   const agents = (read.data ?? []).filter(({ id }) => id !== exceptId);
   return (
@@ -75,7 +80,7 @@ export function AgentChoice({ label = "Agent", placeholder, exceptId, onAgent }:
           ))}
         </select>
       </label>
-      <ReadProblem read={read} what="the agents" />
+      <ReadProblem read={read} what="the machines" />
     </div>
   );
 }

@@ -15,6 +15,8 @@ export interface PageAction extends Action {
   /** The button's text: "Drain…". */
   readonly label: string;
   readonly isDestructive?: boolean;
+  /** Goes into the menu behind the other buttons. */
+  readonly isRare?: boolean;
 }
 
 interface PageProps {
@@ -35,6 +37,7 @@ interface PageProps {
 
 export function Page(props: PageProps) {
   const { title, badge, summary, properties, command, actions = [], children } = props;
+  const rare = actions.filter(({ isRare }) => isRare);
   useActions(actions);
   useEffect(() => {
     document.title = `${title} · Rimrock`;
@@ -49,22 +52,29 @@ export function Page(props: PageProps) {
         </div>
         <Command words={command} />
         <div class="page-actions">
-          {actions.map(({ label, isDestructive, run }) => (
-            <button
-              key={label}
-              type="button"
-              class={isDestructive ? "danger" : ""}
-              onClick={() => run()}
-            >
-              {label}
+          {actions.filter(({ isRare }) => !isRare).map(buttonOf)}
+          {rare.length > 0 && (
+            <button key="more" type="button" class="more" popovertarget="more-actions">
+              More
             </button>
-          ))}
+          )}
+        </div>
+        <div id="more-actions" class="panel" popover="auto">
+          {rare.map(buttonOf)}
         </div>
         <p class="summary">{summary}</p>
       </header>
       <LabeledList kind="properties" values={properties ?? {}} />
       {children}
     </div>
+  );
+}
+
+function buttonOf({ label, isDestructive, run }: PageAction): Child {
+  return (
+    <button key={label} type="button" class={isDestructive ? "danger" : ""} onClick={() => run()}>
+      {label}
+    </button>
   );
 }
 

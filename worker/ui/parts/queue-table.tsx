@@ -11,7 +11,7 @@ import {
 import { firstLine } from "../../std/first-line.ts";
 import { formatSpan } from "../../std/readable.ts";
 import { get } from "../client/api.ts";
-import { claimLink, roleLink } from "../client/links.ts";
+import { teamLink, waitingLink } from "../client/links.ts";
 import { type Read, useRead } from "../client/read.ts";
 import { claimState, expectedStart } from "../text/queue.ts";
 import { State } from "./state.tsx";
@@ -45,12 +45,12 @@ export function QueueTable({ claims, isBrief }: QueueTableProps) {
       head: "Name",
       kind: "name",
       cell: (claim) => (
-        <a href={claimLink(claimRef(claim))} style={NAME}>
+        <a href={waitingLink(claimRef(claim))} style={NAME}>
           {claim.name}
         </a>
       ),
     },
-    { head: "Role", cell: ({ role }) => <a href={roleLink(role)}>{role}</a> },
+    { head: "Team", cell: ({ role }) => <a href={teamLink(role)}>{role}</a> },
     ...wide(
       { head: "State", cell: (claim) => <State state={claim.status} {...claimState(claim)} /> },
       { head: "Expected start", cell: (claim) => startOf(claim, nowMs) },
@@ -67,7 +67,7 @@ export function QueueTable({ claims, isBrief }: QueueTableProps) {
       cell: ({ reason }) => <span class="muted">{firstLine(reason)}</span>,
     },
   ];
-  return <Table label="Queue" columns={columns} rows={claims} keyOf={claimRef} />;
+  return <Table label="Waiting work" columns={columns} rows={claims} keyOf={claimRef} />;
 }
 
 function startOf(claim: ListedClaim, nowMs: number): Child {

@@ -44,9 +44,9 @@ export function RoleChart(props: RoleChartProps) {
     series.resources[resource] || !read.isCurrent ? (
       <RoleBandsChart {...props} series={series} />
     ) : (
-      <Empty>{`No agent has reported ${resourceWord(resource)} in this period.`}</Empty>
+      <Empty>{`No machine has reported ${resourceWord(resource)} in this period.`}</Empty>
     );
-  return <Loaded read={read} what="the use by role" show={show} />;
+  return <Loaded read={read} what="the use by team" show={show} />;
 }
 
 /** For a page that has read the series itself, with `by=role`. */

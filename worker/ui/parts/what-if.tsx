@@ -12,15 +12,22 @@ const LISTED = 10;
 
 type Trial = Read<rimrock.WhatIfAnswer | null>;
 
-/** Waits for a pause in the typing. */
 export function useWhatIf(question: rimrock.WhatIf | null): Trial {
+  return useTrial(question, (asked) => send("POST /what-if", {}, asked));
+}
+
+/** Waits for a pause in the typing. */
+export function useTrial<Question extends object, T>(
+  question: Question | null,
+  ask: (question: Question) => Promise<T>,
+): Read<T | null> {
   const text = JSON.stringify(question);
   const [asked, setAsked] = useState(question);
   useLayoutEffect(() => {
     const timer = setTimeout(() => setAsked(question), TYPING_MS);
     return () => clearTimeout(timer);
   }, [text]);
-  const read = useRead(async () => asked && (await send("POST /what-if", {}, asked)), {
+  const read = useRead(async () => asked && (await ask(asked)), {
     keys: [asked],
   });
   return {
@@ -60,7 +67,7 @@ function Answer({
     ...roles.flatMap(({ role, after: { unmet = {} } }) =>
       Object.keys(unmet).length === 0
         ? []
-        : `Role ${role} would be ${formatAmounts(unmet)} short of its quota guarantee.`,
+        : `Team ${role} would be ${formatAmounts(unmet)} short of its quota guarantee.`,
     ),
   ];
   return (

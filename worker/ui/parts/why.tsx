@@ -4,7 +4,7 @@ import "./why.css";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { formatAmount, formatCount } from "../../std/readable.ts";
 import { get } from "../client/api.ts";
-import { agentLink, frameworkLink, pageLink } from "../client/links.ts";
+import { agentLink, frameworkLink, teamLink } from "../client/links.ts";
 import { useRead } from "../client/read.ts";
 import { Loaded } from "./loaded.tsx";
 import { Empty } from "./page.tsx";
@@ -26,7 +26,7 @@ export function Why({ question }: { readonly question: rimrock.Why }) {
       <Reasons groups={all} agents={agents} />
     ) : (
       <Empty>
-        {agents > 0 ? "No framework is requesting resources." : "The cluster has no agents."}
+        {agents > 0 ? "No framework is requesting resources." : "The cluster has no machines."}
       </Empty>
     );
   };
@@ -91,7 +91,7 @@ function Reason({ group, of }: { readonly group: rimrock.WhyGroup; readonly of: 
       {count > 0 && (
         <details open={count <= 5}>
           <summary>
-            {formatCount(count, "agent")}{" "}
+            {formatCount(count, "machine")}{" "}
             <span class="bar">
               <i class="allocated" style={{ width: `${(100 * count) / of}%` }} />
             </span>
@@ -110,7 +110,7 @@ function Reason({ group, of }: { readonly group: rimrock.WhyGroup; readonly of: 
       {reason === "QUOTA_LIMIT" ? (
         <p>
           {`Quota for ${kind}: ${formatAmount(kind, consumed)} allocated, limit ${formatAmount(kind, limit)}, ${formatAmount(kind, wanted)} more needed. `}
-          <a href={pageLink("roles", { role })}>Edit the quota</a>
+          <a href={teamLink(role ?? "*", { tab: "settings" })}>Edit the quota</a>
         </p>
       ) : (
         <p class="muted">{help}</p>

@@ -13,7 +13,7 @@ import { Notice } from "../parts/notice.tsx";
 import { Empty, Page } from "../parts/page.tsx";
 import { Header } from "./header.tsx";
 import { pages } from "./pages.ts";
-import { Sidebar } from "./sidebar.tsx";
+import { RelatedPages, Sidebar } from "./sidebar.tsx";
 import { SignIn } from "./sign-in.tsx";
 
 export function App() {
@@ -27,6 +27,7 @@ export function App() {
           <Sidebar page={path.replace(/\/.*/, "")} caller={now.caller} />
           <Header path={path} />
           <main tabIndex={-1}>
+            <RelatedPages path={path} />
             <Routed key={`/${path}`} path={path} />
           </main>
         </div>

@@ -55,9 +55,12 @@ export function Header({ path }: { readonly path: string }) {
 function Breadcrumbs({ path }: { readonly path: string }) {
   const [name, id] = path.split("/");
   const page = pages.find((each) => each.path === name);
+  const parent = pages.find((each) => each.path === page?.parent);
+  const { group } = parent ?? page ?? {};
   const title = useStore(pageTitle);
   const crumbs = [
-    page?.group && page.group !== page.title && <span class="crumb-group">{page.group}</span>,
+    group && <span class="crumb-group">{group}</span>,
+    parent && <a href={pageLink(parent.path)}>{parent.title}</a>,
     page && id && <a href={pageLink(page.path)}>{page.title}</a>,
     <span aria-current="page">{page && !id ? page.title : title}</span>,
   ].filter(Boolean);

@@ -2,38 +2,33 @@
 import type { FC } from "hono/jsx/dom";
 import {
   Activity,
-  Blocks,
   Box,
   CalendarClock,
-  ChartColumn,
-  Globe,
   HardDrive,
   type IconNode,
   KeyRound,
   Layers,
   LayoutDashboard,
-  ListOrdered,
   LockKeyhole,
   Play,
-  Power,
-  Scale,
-  ScrollText,
   Server,
   Users,
-  Wrench,
 } from "lucide";
 
 /** `ids` are the decoded parts of the path after the page's name. */
 export type View = FC<{ readonly ids: readonly string[] }>;
 
-export const GROUPS = ["Workloads", "Infrastructure", "Sharing", "Access"] as const;
+export const GROUPS = ["Workloads", "Cluster", "Access"] as const;
 
 export interface PageEntry {
   readonly path: string;
   readonly title: string;
   /** Its group in the sidebar. Pages without one come first. */
   readonly group?: (typeof GROUPS)[number];
-  readonly icon: IconNode;
+  /** Only the sidebar's pages have one. */
+  readonly icon?: IconNode;
+  /** The path of the page that links to this one, which is then not in the sidebar. */
+  readonly parent?: string;
   /** Follows `g`. */
   readonly key: string;
   list(): Promise<View>;
@@ -57,6 +52,13 @@ export const pages: readonly PageEntry[] = [
     list: async () => (await import("../pages/events/events.tsx")).EventsPage,
   },
   {
+    path: "audit",
+    title: "Audit",
+    parent: "events",
+    key: "d",
+    list: async () => (await import("../pages/audit/audit.tsx")).AuditPage,
+  },
+  {
     path: "services",
     title: "Services",
     group: "Workloads",
@@ -64,6 +66,13 @@ export const pages: readonly PageEntry[] = [
     key: "s",
     list: async () => (await import("../pages/services/services.tsx")).ServicesPage,
     one: async () => (await import("../pages/project/project.tsx")).ServiceOrProject,
+  },
+  {
+    path: "domains",
+    title: "Domains",
+    parent: "services",
+    key: "w",
+    list: async () => (await import("../pages/domains/domains.tsx")).DomainsPage,
   },
   {
     path: "jobs",
@@ -84,14 +93,6 @@ export const pages: readonly PageEntry[] = [
     one: async () => (await import("../pages/run/run.tsx")).RunPage,
   },
   {
-    path: "queue",
-    title: "Queue",
-    group: "Workloads",
-    icon: ListOrdered,
-    key: "q",
-    list: async () => (await import("../pages/queue/queue.tsx")).QueuePage,
-  },
-  {
     path: "tasks",
     title: "Tasks",
     group: "Workloads",
@@ -101,9 +102,17 @@ export const pages: readonly PageEntry[] = [
     one: async () => (await import("../pages/task/task.tsx")).TaskPage,
   },
   {
+    path: "frameworks",
+    title: "Frameworks",
+    parent: "tasks",
+    key: "f",
+    list: async () => (await import("../pages/frameworks/frameworks.tsx")).FrameworksPage,
+    one: async () => (await import("../pages/framework/framework.tsx")).FrameworkPage,
+  },
+  {
     path: "agents",
-    title: "Agents",
-    group: "Infrastructure",
+    title: "Machines",
+    group: "Cluster",
     icon: Server,
     key: "a",
     list: async () => (await import("../pages/agents/agents.tsx")).AgentsPage,
@@ -112,67 +121,40 @@ export const pages: readonly PageEntry[] = [
   {
     path: "fleets",
     title: "Fleets",
-    group: "Infrastructure",
-    icon: Power,
+    parent: "agents",
     key: "l",
     list: async () => (await import("../pages/fleets/fleets.tsx")).FleetsPage,
   },
   {
-    path: "volumes",
-    title: "Volumes",
-    group: "Infrastructure",
-    icon: HardDrive,
-    key: "v",
-    list: async () => (await import("../pages/volumes/volumes.tsx")).VolumesPage,
-  },
-  {
-    path: "domains",
-    title: "Domains",
-    group: "Infrastructure",
-    icon: Globe,
-    key: "w",
-    list: async () => (await import("../pages/domains/domains.tsx")).DomainsPage,
-  },
-  {
     path: "maintenance",
     title: "Maintenance",
-    group: "Infrastructure",
-    icon: Wrench,
+    parent: "agents",
     key: "m",
     list: async () => (await import("../pages/maintenance/maintenance.tsx")).MaintenancePage,
   },
   {
-    path: "sharing",
-    title: "Sharing",
-    group: "Sharing",
-    icon: Scale,
-    key: "h",
-    list: async () => (await import("../pages/sharing/sharing.tsx")).SharingPage,
-  },
-  {
-    path: "roles",
-    title: "Roles",
-    group: "Sharing",
+    path: "teams",
+    title: "Teams",
+    group: "Cluster",
     icon: Users,
-    key: "r",
-    list: async () => (await import("../pages/roles/roles.tsx")).RolesPage,
-  },
-  {
-    path: "frameworks",
-    title: "Frameworks",
-    group: "Sharing",
-    icon: Blocks,
-    key: "f",
-    list: async () => (await import("../pages/frameworks/frameworks.tsx")).FrameworksPage,
-    one: async () => (await import("../pages/framework/framework.tsx")).FrameworkPage,
+    key: "h",
+    list: async () => (await import("../pages/teams/teams.tsx")).TeamsPage,
+    one: async () => (await import("../pages/teams/team.tsx")).TeamPage,
   },
   {
     path: "usage",
     title: "Usage",
-    group: "Sharing",
-    icon: ChartColumn,
+    parent: "teams",
     key: "u",
     list: async () => (await import("../pages/usage/usage.tsx")).UsagePage,
+  },
+  {
+    path: "volumes",
+    title: "Volumes",
+    group: "Cluster",
+    icon: HardDrive,
+    key: "v",
+    list: async () => (await import("../pages/volumes/volumes.tsx")).VolumesPage,
   },
   {
     path: "tokens",
@@ -189,13 +171,5 @@ export const pages: readonly PageEntry[] = [
     icon: LockKeyhole,
     key: "c",
     list: async () => (await import("../pages/secrets/secrets.tsx")).SecretsPage,
-  },
-  {
-    path: "audit",
-    title: "Audit",
-    group: "Access",
-    icon: ScrollText,
-    key: "d",
-    list: async () => (await import("../pages/audit/audit.tsx")).AuditPage,
   },
 ];

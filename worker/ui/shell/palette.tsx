@@ -50,7 +50,7 @@ async function findThings(text: string): Promise<readonly Action[]> {
     ...projects.map((id) => ({ title: `Project ${id}`, run: () => navigate(serviceLink(id)) })),
     ...services.map(({ id, state }) => opening(`Service ${id}`, state, serviceLink(id))),
     ...jobs.map(({ name, state }) => opening(`Job ${name}`, state, jobLink(name))),
-    ...agents.map((it) => opening(`Agent ${it.hostname}`, agentWord(it), agentLink(it.id))),
+    ...agents.map((it) => opening(`Machine ${it.hostname}`, agentWord(it), agentLink(it.id))),
     ...frameworks.map(({ id, name, state }) =>
       opening(`Framework ${name}`, state, frameworkLink(id)),
     ),

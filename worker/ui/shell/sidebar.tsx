@@ -18,6 +18,7 @@ interface SidebarProps {
 /** On a narrow screen the pages fold behind a button. */
 export function Sidebar({ page, caller }: SidebarProps) {
   const [isOpen, setOpen] = useState(false);
+  const current = pages.find(({ path }) => path === page)?.parent ?? page;
   return (
     <aside class="sidebar">
       <div>
@@ -41,16 +42,16 @@ export function Sidebar({ page, caller }: SidebarProps) {
             <div key={group ?? "first"}>
               {group && <p>{group}</p>}
               {pages
-                .filter((each) => each.group === group)
+                .filter((each) => each.group === group && !each.parent)
                 .map(({ path, title, icon }) => (
                   <a
                     key={path}
                     class="sidebar-item"
                     href={pageLink(path)}
-                    aria-current={path === page ? "page" : "false"}
+                    aria-current={path === current ? "page" : "false"}
                     onClick={() => setOpen(false)}
                   >
-                    <Icon of={icon} />
+                    {icon && <Icon of={icon} />}
                     {title}
                   </a>
                 ))}
@@ -61,6 +62,26 @@ export function Sidebar({ page, caller }: SidebarProps) {
         <Account caller={caller} />
       </div>
     </aside>
+  );
+}
+
+/** A page of the sidebar, and the less common pages about the same subject. */
+export function RelatedPages({ path }: { readonly path: string }) {
+  const first = pages.find((each) => each.path === path)?.parent ?? path;
+  const related = pages.filter((each) => (each.parent ?? each.path) === first);
+  return (
+    <nav class="related-pages" aria-label="Related pages" hidden={related.length < 2}>
+      {related.map((each) => (
+        <a
+          key={each.path}
+          class="sidebar-item"
+          href={pageLink(each.path)}
+          aria-current={each.path === path ? "page" : "false"}
+        >
+          {each.title}
+        </a>
+      ))}
+    </nav>
   );
 }
 

@@ -41,7 +41,7 @@ export function SignIn({ why }: { readonly why: string | undefined }) {
       </div>
       <form onSubmit={submit}>
         <Field label="Token or password" isSecret onText={setSecret} />
-        <Field label="Principal (user name; only for a password)" onText={setPrincipal} />
+        <Field label="User (only for a password)" onText={setPrincipal} />
         <div role="alert">{problem && <p class="problem">{problem}</p>}</div>
         <div class="controls">
           <button type="submit" class="primary">

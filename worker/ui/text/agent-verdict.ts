@@ -39,17 +39,16 @@ export function adviceOn({
 }
 
 const ADVICE: { readonly [S in AgentState]?: string } = {
-  DEACTIVATED: "No new tasks are scheduled on this agent until you reactivate it.",
-  DRAINED:
-    "All tasks on this agent have stopped, and their frameworks were notified. Reactivate the agent when the machine is ready again.",
+  DEACTIVATED: "No new tasks are scheduled on this machine until you reactivate it.",
+  DRAINED: "All tasks on this machine have stopped. Reactivate it when it is ready again.",
   OBSTRUCTED:
-    "Existing tasks keep running. New tasks are scheduled on this agent again as soon as the problem is fixed.",
+    "Existing tasks keep running. New tasks are scheduled on this machine again as soon as the problem is fixed.",
   STOPPED:
     "The agent process has exited, but its tasks may still be running. Restart the agent on the machine, or it will be marked unreachable.",
   UNREACHABLE:
-    "The master has lost contact with this agent, but its tasks may still be running. " +
-    "Check the machine and its network. If the machine will never return, mark the agent gone.",
-  GONE: "This agent was removed permanently and cannot reconnect with this ID. To use the machine again, start an agent with an empty work directory.",
+    "The master has lost contact with this machine, but its tasks may still be running. " +
+    "Check the machine and its network. If it will never return, mark it gone.",
+  GONE: "This machine was removed permanently and cannot reconnect with this ID. To use the machine again, start an agent with an empty work directory.",
 };
 
 /** "40 agents: 1 unreachable, 2 draining". Gone agents do not count. */
@@ -59,8 +58,9 @@ export function agentsVerdict(states: ListCounts["states"]): string {
     .reverse();
   const count = present.reduce((sum, state) => sum + (states[state] ?? 0), 0);
   const unusual = present.filter((state) => state !== "ACTIVE");
-  if (count === 0) return "No agents";
-  if (unusual.length > 0) return `${formatCount(count, "agent")}: ${stateCounts(states, unusual)}`;
+  if (count === 0) return "No machines";
+  if (unusual.length > 0)
+    return `${formatCount(count, "machine")}: ${stateCounts(states, unusual)}`;
   return count === 1 ? "1 agent, active" : `${formatNumber(count)} agents, all active`;
 }
 

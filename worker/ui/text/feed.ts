@@ -116,7 +116,7 @@ function changeOf(group: Group, counted: string): Change | undefined {
     // One agent may have come and gone several times.
     const distinct = [...new Set(names)].sort();
     if (distinct.length === 1)
-      return { ...change, count: 1, lead: "Agent", subject: event.agent.hostname };
+      return { ...change, count: 1, lead: "Machine", subject: event.agent.hostname };
     const subject = `${counted.replace(/[\d,]+/, formatNumber(distinct.length))} agents`;
     return { ...change, subject, detail: distinct.join(", ") };
   }
@@ -132,7 +132,7 @@ function changeOf(group: Group, counted: string): Change | undefined {
     event.type === "quota.changed"
       ? quotaText(event.after)
       : `Changed from ${event.before} to ${event.after}`;
-  return { ...change, lead: "Role", subject: event.role, detail };
+  return { ...change, lead: "Team", subject: event.role, detail };
 }
 
 function announced({

@@ -129,7 +129,7 @@ export function describeHolds(
     const what = own(wanted, resource)
       ? `${has} of ${needs} ${resourceWord(resource)}`
       : "other resources";
-    return `Holding ${what} for ${claim?.name ?? "other work"}`;
+    return `Keeping ${what} for ${claim?.name ?? "other work"}`;
   });
 }
 

@@ -15,8 +15,8 @@ export function claimState({ status, blocked_by, victim_count, waits_for }: Turn
   if (status === "OFFERED") return { word: "starting", mark: "running" };
   if (blocked_by) return { word: "waiting for quota", mark: "idle" };
   if (waits_for && victim_count === 0) return { word: "waiting its turn", mark: "waiting" };
-  if (status === "PENDING") return { word: "pending", mark: "idle" };
-  return { word: victim_count > 0 ? "preempting" : "holding room", mark: "waiting" };
+  if (status === "PENDING") return { word: "waiting", mark: "idle" };
+  return { word: victim_count > 0 ? "preempting" : "collecting room", mark: "waiting" };
 }
 
 /** The master knows only the latest start: a task may end before its time limit. */

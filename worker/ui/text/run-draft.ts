@@ -48,7 +48,7 @@ const sharedFields: readonly DraftField[] = [
     read: readNumber,
   },
   { key: "priority", label: "Priority", hint: "0", read: readNumber },
-  { key: "role", label: "Role", hint: RUN_DEFAULTS.role },
+  { key: "role", label: "Team", hint: RUN_DEFAULTS.role },
   { key: "user", label: "User", hint: "the agent's" },
   {
     key: "timeLimitSeconds",
@@ -74,7 +74,7 @@ const sharedFields: readonly DraftField[] = [
   {
     key: "attributes",
     flag: "agent-attribute",
-    label: "Required agent attributes",
+    label: "Required machine attributes",
     hint: "rack=r1",
     ...pairs,
   },
@@ -85,7 +85,7 @@ const OTHER_SETTINGS =
   "each requeue spare gang placement backoff taskKillGracePeriodSeconds networks kind $schema";
 
 export function runFields(draft: Draft): readonly DraftField[] {
-  return isGroup(draft) ? [...sharedFields, { ...name, label: "Group name" }] : sharedFields;
+  return isGroup(draft) ? [...sharedFields, { ...name, label: "Run name" }] : sharedFields;
 }
 
 export function parseDraft(text: string): Result<Draft, string> {

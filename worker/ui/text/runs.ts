@@ -25,7 +25,7 @@ export function progressOf(counts: ListedRun["counts"]): readonly ProgressPart[]
     { mark: "killed", count: counts.KILLED, label: "killed" },
     { mark: "done", count: counts.FINISHED, label: "finished" },
     { mark: "running", count: counts.RUNNING, label: "running" },
-    { mark: "idle", count: counts.WAITING, label: "pending" },
+    { mark: "idle", count: counts.WAITING, label: "waiting" },
   ];
 }
 
@@ -87,7 +87,7 @@ export function failureGroups(tasks: readonly LaunchedTask[]): readonly FailureG
   }
   return [...groups]
     .map(([word, { first, count, agents }]) => {
-      const place = agents.size === 1 ? first.agent.hostname : formatCount(agents.size, "agent");
+      const place = agents.size === 1 ? first.agent.hostname : formatCount(agents.size, "machine");
       return { word, count, where: `on ${place}`, first };
     })
     .sort((a, b) => b.count - a.count);

@@ -27,7 +27,7 @@ export function kindText(spec: RunSpec): string {
   const kinds = [
     isPod(spec) && "pod",
     set && "set",
-    everyAgent && "on every agent",
+    everyAgent && "on every machine",
     pool && "autoscaled",
   ];
   return kinds.filter(Boolean).join(", ");

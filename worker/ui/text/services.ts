@@ -48,7 +48,7 @@ export function instanceParts({
     },
     isCrashing
       ? { mark: "failed", count: waiting, label: "crashed" }
-      : { mark: "waiting", count: waiting, label: "pending" },
+      : { mark: "waiting", count: waiting, label: "waiting" },
   ];
 }
 

@@ -35,7 +35,7 @@ export function frameworkTitle(framework: TaskRecord["framework"]): string {
 /** "Failed after 3 s: exit code 7". Undefined for a task that is well, or has finished. */
 export function taskVerdict({ state, status, launched }: TaskRecord): string | undefined {
   if (taskState({ state, status }) === "UNHEALTHY") return "Its health check is failing";
-  if (!isTerminal(state)) return isAway(state) ? "Its agent is unreachable" : undefined;
+  if (!isTerminal(state)) return isAway(state) ? "Its machine is unreachable" : undefined;
   if (state === "TASK_FINISHED" || state === "TASK_ERROR") return undefined;
   const word = stateWord(state).replace(/^./, (letter) => letter.toUpperCase());
   const after =

@@ -49,8 +49,8 @@ export function AgentPage({ ids: [name = ""] }: { readonly ids: readonly string[
       keys: ["l"],
       run: () => navigate(agentLink(name, { tab: "log" })),
     },
-    { title: "Show the agent's summary", keys: ["d"], run: () => navigate(agentLink(name)) },
-    { title: "Copy the agent's ID", keys: ["c"], run: () => copy(id) },
+    { title: "Show the machine's summary", keys: ["d"], run: () => navigate(agentLink(name)) },
+    { title: "Copy the machine's ID", keys: ["c"], run: () => copy(id) },
   ]);
   const operand = agent ? operandOf(agent) : name;
   const commands = new Map([
@@ -71,15 +71,14 @@ export function AgentPage({ ids: [name = ""] }: { readonly ids: readonly string[
         {window && (
           <p class="warning">
             This machine is scheduled for <a href={pageLink("maintenance")}>maintenance</a>,
-            starting <Time at={window.startMs} />. To drain the agent, unschedule the maintenance
-            first.
+            starting <Time at={window.startMs} />. To drain it, unschedule the maintenance first.
           </p>
         )}
       </div>
-      <Tabs label="Agent views" parameter="tab" tabs={TABS} />
+      <Tabs label="Machine views" parameter="tab" tabs={TABS} />
       <Loaded
         read={read}
-        what="the agent"
+        what="the machine"
         show={() => <div key={tab}>{viewOf(tab, id, agent)}</div>}
       />
     </Page>
@@ -108,10 +107,10 @@ function viewOf(tab: string, id: string, agent: ListedAgent | undefined) {
   if (tab === "events") return <EventList filter={{ agent: id }} limit={100} />;
   if (!agent)
     return (
-      <Empty icon={Server} title="Agent not found">
-        The agent was removed, the ID is wrong, or you do not have permission to view it. See{" "}
+      <Empty icon={Server} title="Machine not found">
+        The machine was removed, the ID is wrong, or you do not have permission to view it. See{" "}
         <a href={agentLink(id, { tab: "events" })}>its events</a> or{" "}
-        <a href={pageLink("agents")}>all agents</a>.
+        <a href={pageLink("agents")}>all machines</a>.
       </Empty>
     );
   if (tab === "offers" && agent.state !== "GONE")
@@ -124,7 +123,7 @@ function viewOf(tab: string, id: string, agent: ListedAgent | undefined) {
   if (agent.state === "GONE")
     return (
       <Empty>
-        This agent is gone. Its log is still on the machine, in <code>meta/log</code> under the
+        This machine is gone. The log is still on its disk, in <code>meta/log</code> under the
         agent's work directory.
       </Empty>
     );
@@ -138,6 +137,7 @@ function scheduleAction({ hostname, ip, drain }: ListedAgent): readonly PageActi
     {
       title: `Schedule maintenance of ${hostname}`,
       label: "Maintenance…",
+      isRare: true,
       run: () => scheduleMaintenance({ machines: [{ hostname, ip }] }),
     },
   ];

@@ -78,7 +78,7 @@ export function DrainDialog(agent: NamedAgent & Pick<ListedAgent, "drain">) {
           value={deadline}
           onInput={setDeadline}
           isValid={deadlineMs !== undefined}
-          help="Service instances that have not moved to another agent by the deadline are stopped. Jobs and runs have until then to finish."
+          help="Service instances that have not moved to another machine by the deadline are stopped. Jobs and runs have until then to finish."
         />
       )}
       <DurationField
@@ -90,7 +90,7 @@ export function DrainDialog(agent: NamedAgent & Pick<ListedAgent, "drain">) {
       />
       <label>
         <input type="checkbox" checked={marksGone} onInput={() => setMarksGone(!marksGone)} /> After
-        the drain, mark the agent gone (removes it permanently)
+        the drain, mark the machine gone (removes it permanently)
       </label>
       <div>{marksGone && <LossList agent={agent} losses={losses} />}</div>
     </Confirm>

@@ -42,7 +42,7 @@ export function DrainProgress({
         )}
         {agent.state === "STOPPED" && " The drain cannot finish until the agent reconnects."}
         {drain.mark_gone &&
-          " After the drain, the agent will be marked gone (removed permanently)."}
+          " After the drain, the machine will be marked gone (removed permanently)."}
       </p>
       <div>{agent.state === "UNREACHABLE" && <p class="problem">{stuckDrainAdvice(agent)}</p>}</div>
       <Loaded

@@ -81,7 +81,7 @@ function Places({ plan, ...eviction }: Eviction & { readonly plan: DrainPlan | u
   const pinOf = ({ task }: Eviction["places"][number]): string | undefined => {
     if (instancesWithVolumes.some((id) => task.id.startsWith(id)))
       return "pinned by its persistent volume";
-    return pinned.has(serviceOf(task) ?? "") ? "pinned to this agent" : undefined;
+    return pinned.has(serviceOf(task) ?? "") ? "pinned to this machine" : undefined;
   };
   const frameworks = new Set(places.map(({ task }) => task.framework.id)).size;
   const stuck = places.filter(pinOf).length;
@@ -99,7 +99,7 @@ function Places({ plan, ...eviction }: Eviction & { readonly plan: DrainPlan | u
         </strong>{" "}
         {!isWhole && `Showing the first ${formatNumber(places.length)}. `}
         {stuck > 0 && `${formatCount(stuck, "task")} cannot move. `}
-        {stuck < places.length && `Other agents have ${room}.`}
+        {stuck < places.length && `Other machines have ${room}.`}
       </p>
       <div class="eviction-tasks">
         <Table

@@ -4,7 +4,7 @@ import type { ListedAgent } from "../../../protocol/records/lists.ts";
 import type { Amounts, TaskRecord } from "../../../protocol/records/records.ts";
 import { formatAmount, formatAmounts, formatCount } from "../../../std/readable.ts";
 import { search } from "../../client/api.ts";
-import { agentLink, roleLink, taskLink } from "../../client/links.ts";
+import { agentLink, taskLink, teamLink } from "../../client/links.ts";
 import { useRead } from "../../client/read.ts";
 import { Bar } from "../../parts/bar.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
@@ -87,7 +87,7 @@ export function ByRole({ agent }: { readonly agent: ListedAgent }) {
   const reserved = new Map(Object.entries(agent.reserved));
   const roles = [...new Set([...allocated.keys(), ...reserved.keys()])].sort();
   const columns: Column<string>[] = [
-    { head: "Role", kind: "name", cell: (role) => <a href={roleLink(role)}>{role}</a> },
+    { head: "Team", kind: "name", cell: (role) => <a href={teamLink(role)}>{role}</a> },
     ...resourceNames([...allocated.values()]).map(
       (name): Column<string> => ({
         head: resourceTitle(name),
@@ -102,12 +102,12 @@ export function ByRole({ agent }: { readonly agent: ListedAgent }) {
     },
   ];
   return (
-    <Section title="Roles">
+    <Section title="Teams">
       {roles.length === 0 ? (
-        <Empty>No resources are allocated or reserved on this agent.</Empty>
+        <Empty>No resources are allocated or reserved on this machine.</Empty>
       ) : (
         <Table
-          label="Resources by role"
+          label="Resources by team"
           columns={reserved.size > 0 ? columns : columns.slice(0, -1)}
           rows={roles}
           keyOf={(role) => role}
@@ -151,10 +151,10 @@ export function ByTask({
     >
       <Loaded
         read={read}
-        what="the agent's tasks"
+        what="the machine's tasks"
         show={({ tasks }) =>
           tasks.length === 0 ? (
-            <Empty>No tasks are running on this agent.</Empty>
+            <Empty>No tasks are running on this machine.</Empty>
           ) : (
             <Table<TaskRecord>
               label="Resources by task"
@@ -167,7 +167,7 @@ export function ByTask({
                   cell: (task) => <a href={taskLink(task)}>{taskName(task)}</a>,
                 },
                 { head: "State", cell: (task) => <TaskState task={task} /> },
-                { head: "Role", cell: ({ role }) => role },
+                { head: "Team", cell: ({ role }) => role },
                 ...amounts,
               ]}
             />

@@ -84,7 +84,7 @@ function RetireDialog(agent: NamedAgent) {
       <div hidden={isRunning}>
         <AgentChoice
           label="Move volumes to"
-          placeholder="Any agent with room"
+          placeholder="Any machine with room"
           exceptId={agent.id}
           onAgent={setTo}
         />
@@ -120,7 +120,7 @@ function Steps({ steps, warnings }: RetirementPlan) {
           <li key={step}>{step}</li>
         ))}
       </ol>
-      {steps.length === 0 && <p>This agent is already retired.</p>}
+      {steps.length === 0 && <p>This machine is already retired.</p>}
       <Warnings texts={warnings.map(capitalized)} />
     </div>
   );

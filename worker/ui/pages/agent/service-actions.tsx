@@ -30,6 +30,7 @@ export function serviceActions(agent: Agent): readonly PageAction[] {
   const drain = { label: "Drain…", keys: ["D"], ...asking(`Drain ${hostname}`, DrainDialog) };
   const deactivate = {
     label: "Deactivate…",
+    isRare: true,
     keys: ["C"],
     ...asking(`Deactivate ${hostname}`, Deactivate),
   };
@@ -49,13 +50,15 @@ export function serviceActions(agent: Agent): readonly PageAction[] {
     DRAINED: agent.off ? [] : [reactivate],
   };
   const whileConnected = [
-    { label: "Upgrade…", ...asking(`Upgrade ${hostname}`, UpgradeDialog) },
     { label: "Retire…", title: `Retire ${hostname}`, run: () => openRetire(agent) },
+    { label: "Upgrade…", isRare: true, ...asking(`Upgrade ${hostname}`, UpgradeDialog) },
   ];
+  // An unreachable machine cannot be retired, so marking it gone takes that place.
+  const gone = { label: "Mark gone…", isDestructive: true, isRare: isConnected(agent) };
   return [
     ...byService[service],
     ...(isConnected(agent) ? whileConnected : []),
-    { label: "Mark gone…", isDestructive: true, ...asking(`Mark ${hostname} gone`, Gone) },
+    { ...gone, ...asking(`Mark ${hostname} gone`, Gone) },
   ];
 }
 
@@ -68,7 +71,7 @@ function Deactivate(agent: Agent) {
   return (
     <Confirm label="Deactivate" command={["agent", "deactivate", operandOf(agent)]} act={act}>
       <p>
-        No new tasks will be scheduled on this agent, and its outstanding resource offers are
+        No new tasks will be scheduled on this machine, and its outstanding resource offers are
         withdrawn. {tasks > 0 && `Its ${formatCount(tasks, "task keeps", "tasks keep")} running.`}
       </p>
     </Confirm>
@@ -83,7 +86,7 @@ function Reactivate(agent: Agent) {
   };
   return (
     <Confirm label="Reactivate" command={["agent", "reactivate", operandOf(agent)]} act={act}>
-      <p>New tasks can be scheduled on this agent again.</p>
+      <p>New tasks can be scheduled on this machine again.</p>
     </Confirm>
   );
 }
@@ -107,8 +110,8 @@ function Gone(agent: Agent) {
       act={act}
     >
       <p>
-        This permanently removes the agent from the cluster and cannot be undone. The agent shuts
-        down and cannot reconnect. The cluster deletes its records of the agent's reservations and
+        This permanently removes the machine from the cluster and cannot be undone. The agent shuts
+        down and cannot reconnect. The cluster deletes its records of the machine's reservations and
         persistent volumes. The volumes' files stay on the machine's disk.
       </p>
       <LossList agent={agent} losses={losses} />

@@ -119,7 +119,7 @@ function Arrivals({ after }: Pick<Invitation, "after">) {
     <div aria-live="polite">
       <Loaded
         read={read}
-        what="the new agents"
+        what="the new machines"
         show={(agents) =>
           agents.length === 0 ? (
             <p>

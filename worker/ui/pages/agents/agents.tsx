@@ -44,10 +44,10 @@ export function AgentsPage() {
   ]);
   const empty =
     Object.keys(list.filters).length > 0 ? (
-      <Empty>No agent matches these filters.</Empty>
+      <Empty>No machine matches these filters.</Empty>
     ) : (
-      <Empty icon={Server} title="No agents">
-        An agent runs tasks on a machine.{" "}
+      <Empty icon={Server} title="No machines">
+        Services, jobs and runs need a machine to run on.{" "}
         <button type="button" class="link" onClick={addMachine}>
           Add a machine
         </button>
@@ -55,16 +55,17 @@ export function AgentsPage() {
     );
   return (
     <Page
-      title="Agents"
+      title="Machines"
+      summary="An agent is the Rimrock program on a machine. It starts the machine's tasks."
       properties={{ Status: states && agentsVerdict(states), ...Object.fromEntries(amounts) }}
       command={["agent", "list", ...filterFlags(list.filters)]}
       actions={[{ title: "Add a machine", label: "Add a machine…", keys: ["n"], run: addMachine }]}
     >
       <ReadProblem read={levels} what="the cluster's resources" />
-      <Tabs label="Agent list views" parameter="view" tabs={{ "": "Table", map: "Heat map" }} />
+      <Tabs label="Machine list views" parameter="view" tabs={{ "": "Table", map: "Heat map" }} />
       {isMap ? (
         <div>
-          <FilterBar what="agents" names={listFilters.agents} states={states} />
+          <FilterBar what="machines" names={listFilters.agents} states={states} />
           <HeatMap filter={list.filters} empty={empty} />
         </div>
       ) : (

@@ -118,12 +118,12 @@ function partOf(name: string, { allocated, total }: ListedAgent): string {
 
 export const agentActions: readonly RowAction<ListedAgent>[] = [
   {
-    title: "Open the selected agent's log",
+    title: "Open the selected machine's log",
     key: "l",
     run: ({ id }) => navigate(agentLink(id, { tab: "log" })),
   },
-  { title: "Drain the selected agent", ...serviceKey("D") },
-  { title: "Deactivate or reactivate the selected agent", ...serviceKey("C") },
+  { title: "Drain the selected machine", ...serviceKey("D") },
+  { title: "Deactivate or reactivate the selected machine", ...serviceKey("C") },
 ];
 
 function serviceKey(key: string): Omit<RowAction<ListedAgent>, "title"> {

@@ -58,7 +58,7 @@ export function HeatCanvas({ groups, scale }: HeatProps) {
           <div class="heat-head" style={placed(box)}>
             <div>
               <strong>{group.name}</strong>{" "}
-              <small>{formatCount(group.agents.length, "agent")}</small>
+              <small>{formatCount(group.agents.length, "machine")}</small>
             </div>
             <div class="muted">{describeHeat(sumHeat(group.agents, scale), scale)}</div>
           </div>
@@ -130,7 +130,7 @@ function Cursor({ layout, scale }: CursorProps) {
     <div
       class={isShown ? "heat-cursor shown" : "heat-cursor"}
       role="application"
-      aria-label="Heat map. Arrow keys move, Page Down goes to the next group, Enter opens the agent."
+      aria-label="Heat map. Arrow keys move, Page Down goes to the next group, Enter opens the machine."
       tabindex={0}
       onKeyDown={press}
       onClick={click}

@@ -170,11 +170,11 @@ function GroupTable({ groups, scale, by }: HeatProps & { readonly by: string }) 
           name
         ),
     },
-    count("Agents", () => true),
+    count("Machines", () => true),
     count("Not active", ({ state }) => state !== "ACTIVE"),
     sum(`${scale.resource} ${MEASURE_WORDS.get(scale.measure)}`, "amount"),
     sum("Total", "total"),
-    count("Holding room", ({ holds }) => holds !== undefined),
+    count("Keeping room", ({ holds }) => holds !== undefined),
     ...HEAT_STEPS.map((head, step) =>
       count(head, (agent) => stepOf(heatOf(agent, scale)) === step),
     ),

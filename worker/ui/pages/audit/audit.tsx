@@ -12,9 +12,9 @@ import {
   agentLink,
   frameworkLink,
   jobLink,
-  roleLink,
   runLink,
   serviceLink,
+  teamLink,
 } from "../../client/links.ts";
 import { useParameters } from "../../client/location.ts";
 import { useRead } from "../../client/read.ts";
@@ -43,7 +43,7 @@ const columnsOf = (lenders?: readonly string[]): readonly Column<HistoryEntry<"a
     ),
   },
   {
-    head: "Principal",
+    head: "User",
     cell: ({ principal = "anonymous", source }) => (
       <span>
         {principal} <small>{source}</small>
@@ -118,7 +118,7 @@ interface ChangeProps {
 function Change({ change, back }: ChangeProps) {
   const [kind = "", id = ""] = change.subject.split(" ");
   const href = new Map([
-    ["role", roleLink],
+    ["role", teamLink],
     ["agent", agentLink],
     ["framework", frameworkLink],
     ["service", serviceLink],

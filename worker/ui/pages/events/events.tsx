@@ -37,8 +37,8 @@ const KINDS = {
   job: "Jobs",
   run: "Runs",
   task: "Tasks",
-  agent: "Agents",
-  claim: "Queue",
+  agent: "Machines",
+  claim: "Waiting work",
 };
 
 export function EventsPage() {

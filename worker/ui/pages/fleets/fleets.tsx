@@ -118,7 +118,7 @@ function Fleet(fleet: ListedFleet) {
           Machines: machinesText(fleet),
           "Each machine": formatAmounts(size),
           Attributes: attributesText(fleet),
-          Roles: spec.roles && (spec.roles.join(", ") || "none"),
+          Teams: spec.roles && (spec.roles.join(", ") || "none"),
           "Machine-hours": hours.toFixed(1),
           "Runner last seen": <Time at={last_sync} />,
         }}

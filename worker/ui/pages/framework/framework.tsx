@@ -5,7 +5,7 @@ import type { ListedFramework } from "../../../protocol/records/lists.ts";
 import { isStarved } from "../../../sdk/attention/concerns.ts";
 import { formatAmounts, formatCount, formatNumber } from "../../../std/readable.ts";
 import { call, search } from "../../client/api.ts";
-import { pageLink, roleLink } from "../../client/links.ts";
+import { pageLink, teamLink } from "../../client/links.ts";
 import { useRead } from "../../client/read.ts";
 import { Id } from "../../parts/copy.tsx";
 import { Confirm, openDialog } from "../../parts/dialog.tsx";
@@ -78,7 +78,7 @@ function propertiesOf(framework: ListedFramework): Readonly<Record<string, Child
     Roles: (
       <span class="words">
         {roles.map((role) => (
-          <a href={roleLink(role)}>{role}</a>
+          <a href={teamLink(role)}>{role}</a>
         ))}
       </span>
     ),

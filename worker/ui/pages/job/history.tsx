@@ -41,7 +41,7 @@ export function History({ name }: { readonly name: string }) {
       head: "Instances",
       cell: ({ instances }) => instances && <ProgressCell parts={instanceParts(instances)} />,
     },
-    { head: "Agent", cell: hostOf },
+    { head: "Machine", cell: hostOf },
     { head: "Started by", kind: "extra", cell: (run) => run.state !== "skipped" && starterOf(run) },
     {
       head: "Output",

@@ -6,7 +6,7 @@ import { requestText } from "../../../sdk/views/resources.ts";
 import { stateMark } from "../../../sdk/views/states.ts";
 import { formatNumber } from "../../../std/readable.ts";
 import { useJobs } from "../../client/jobs.ts";
-import { roleLink } from "../../client/links.ts";
+import { teamLink } from "../../client/links.ts";
 import { useParameters } from "../../client/location.ts";
 import { State } from "../../parts/state.tsx";
 import { TabbedPage, type TabView } from "../../parts/tabbed-page.tsx";
@@ -59,7 +59,7 @@ function propertiesOf(job: ShownJob) {
     "Next run": next_due && <Time at={next_due} />,
     "Last success": last_success ? <Time at={last_success} /> : "None",
     Instances: instances && formatNumber(instances),
-    Role: <a href={roleLink(role)}>{role}</a>,
+    Team: <a href={teamLink(role)}>{role}</a>,
     Resources: requestText(definition),
     Saved: (
       <span>

@@ -37,7 +37,7 @@ export function RunNow({
       <p>
         {counts.running + counts.waiting > 0 && definition.overlap !== "allow"
           ? "The run starts after the previous run finishes."
-          : "The run starts as soon as an agent has enough free resources."}
+          : "The run starts as soon as a machine has enough free resources."}
         {children.length > 0 &&
           ` If it succeeds, it can trigger these downstream jobs: ${children.join(", ")}.`}
       </p>

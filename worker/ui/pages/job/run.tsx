@@ -149,7 +149,7 @@ function attemptColumns(
       ),
     },
     {
-      head: "Agent",
+      head: "Machine",
       cell: (it) => <a href={agentLink(it.agent_id)}>{hostText(it.hostname, it)}</a>,
     },
     { head: "Started", kind: "extra", cell: ({ started }) => <Time at={started} /> },

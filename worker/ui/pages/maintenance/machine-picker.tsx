@@ -41,7 +41,7 @@ export function MachinePicker({ given, chosen, onChoose }: PickerProps) {
           onKeyDown={(event) => event.key === "Enter" && event.preventDefault()}
         />
       </label>
-      <ReadProblem read={read} what="the agents" />
+      <ReadProblem read={read} what="the machines" />
       <div class="maintenance-machines">
         {distinct([...given, ...found, ...chosen]).map((machine) => (
           <label key={machineKey(machine)}>
@@ -57,7 +57,7 @@ export function MachinePicker({ given, chosen, onChoose }: PickerProps) {
       <p class="muted">
         {read.data &&
           found.length === 0 &&
-          "No agent matches. For a machine that has no agent, enter HOSTNAME/IP."}
+          "No machine matches. For a machine that has no agent, enter HOSTNAME/IP."}
         {found.length > 1 && (
           <button
             type="button"

@@ -2,7 +2,7 @@
 import type { ClaimList } from "../../../protocol/records/claims.ts";
 import { formatAmount, formatNumber } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
-import { pageLink } from "../../client/links.ts";
+import { waitingLink } from "../../client/links.ts";
 import { useParameters } from "../../client/location.ts";
 import { useRead } from "../../client/read.ts";
 import { Loaded, ReadProblem } from "../../parts/loaded.tsx";
@@ -27,7 +27,7 @@ export function Capacity() {
   const charted = others.some(([name]) => name === "gpus") ? [...ALWAYS, "gpus"] : ALWAYS;
   return (
     <Section
-      title="Capacity by role"
+      title="Capacity by team"
       aside={<Tabs label="Range" parameter="range" tabs={RANGES} />}
     >
       <div class="charts capacity">
@@ -53,7 +53,7 @@ export function Capacity() {
 export function Queue() {
   const read = useQueue({ limit: QUEUED });
   const count = read.data?.count ?? 0;
-  const all = count > QUEUED ? `View all ${formatNumber(count)}` : "View the queue";
+  const all = count > QUEUED ? `View all ${formatNumber(count)}` : "View all";
   const show = ({ claims }: ClaimList) =>
     claims.length === 0 ? (
       <Empty>Nothing is waiting for resources.</Empty>
@@ -61,8 +61,8 @@ export function Queue() {
       <QueueTable claims={claims} isBrief />
     );
   return (
-    <Section title="Queue" aside={<a href={pageLink("queue")}>{all}</a>}>
-      <Loaded read={read} what="the queue" show={show} />
+    <Section title="Waiting work" aside={<a href={waitingLink()}>{all}</a>}>
+      <Loaded read={read} what="the waiting work" show={show} />
     </Section>
   );
 }

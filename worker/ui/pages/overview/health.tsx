@@ -51,7 +51,7 @@ export function Health({ concerns, counts, agents_off, services, jobs, agents }:
         }))}
       />
       <Panel
-        title="Agents"
+        title="Machines"
         states={present}
         rows={agents.map((agent) => ({
           name: agent.hostname,

@@ -6,14 +6,14 @@ import { troubledStates } from "../../../sdk/views/service.ts";
 import { formatNumber } from "../../../std/readable.ts";
 import {
   agentLink,
-  claimLink,
   frameworkLink,
   jobLink,
   pageLink,
-  roleLink,
   runLink,
   serviceLink,
   taskLink,
+  teamLink,
+  waitingLink,
 } from "../../client/links.ts";
 import { Section } from "../../parts/page.tsx";
 import { Time } from "../../parts/time.tsx";
@@ -53,19 +53,20 @@ export function Problems({ concerns }: { readonly concerns: readonly Concern[] }
 const LINKS = {
   agent: agentLink,
   framework: frameworkLink,
-  role: roleLink,
+  role: teamLink,
   service: serviceLink,
   job: jobLink,
   run: runLink,
 };
 
 function linkOf({ about, command: [noun, verb, ref = ""] }: Concern): string {
-  if (noun === "claim") return verb === "show" ? claimLink(ref) : pageLink("queue");
+  if (noun === "claim") return waitingLink(verb === "show" ? ref : undefined);
   if (about.kind === "task") return taskLink(about.task);
   if ("id" in about) return LINKS[about.kind](about.id);
   if (about.kind === "jobs") return pageLink("jobs", { state: "troubled" });
   if (about.kind === "services") return pageLink("services", { state: troubledStates.join() });
-  if (["tokens", "roles", "frameworks", "fleets"].includes(about.kind)) return pageLink(about.kind);
+  if (about.kind === "roles") return pageLink("teams");
+  if (["tokens", "frameworks", "fleets"].includes(about.kind)) return pageLink(about.kind);
   if (about.kind === "history") return pageLink("tasks", { view: "history" });
   return about.kind === "agents"
     ? pageLink("agents", { state: "troubled" })

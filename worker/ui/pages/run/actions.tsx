@@ -51,7 +51,7 @@ function confirmKill(run: Run, refresh: () => void): void {
   openDialog(
     `Kill ${name}?`,
     <Confirm label="Kill the run" isDestructive command={["runs", "kill", id]} act={act}>
-      <p>{`Instances: ${stateCounts(run.counts)}. Running instances are killed, and pending instances will not start.`}</p>
+      <p>{`Instances: ${stateCounts(run.counts)}. Running instances are killed, and waiting instances will not start.`}</p>
     </Confirm>,
   );
 }

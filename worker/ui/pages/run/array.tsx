@@ -46,7 +46,7 @@ export function ArrayProgress({ run }: { readonly run: Run }) {
                 {` ${where}`}
               </div>
             )),
-          Pending: counts.RUNNING > 0 && counts.WAITING > 0 && why,
+          Waiting: counts.RUNNING > 0 && counts.WAITING > 0 && why,
         }}
       />
     </Section>
@@ -148,7 +148,7 @@ function columnsOf({ hasParameters }: Run, chosen: number): readonly Column<RunI
     },
     ...(hasParameters ? [parameter] : []),
     {
-      head: "Agent",
+      head: "Machine",
       cell: ({ tasks: [task] }) =>
         task && <a href={agentLink(task.agent.id)}>{task.agent.hostname}</a>,
     },

@@ -47,7 +47,7 @@ export function RunForm({ draft }: { readonly draft: Draft }) {
         <button type="button" onClick={() => setDraft(withAnotherTask(draft))}>
           Add a task
         </button>
-        <span class="muted">Multiple tasks start together on the same agent, like a pod.</span>
+        <span class="muted">Multiple tasks start together on the same machine, like a pod.</span>
       </p>
       <Section title="Instances and placement">
         <Fields fields={runFields(draft)} of={draft} set={setDraft} />

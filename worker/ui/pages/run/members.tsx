@@ -31,7 +31,7 @@ export function Members({ run: { tasks, gang, counts }, chosen }: MembersProps) 
         </OutputLink>
       ),
     },
-    { head: "Agent", cell: ({ agent }) => <a href={agentLink(agent.id)}>{agent.hostname}</a> },
+    { head: "Machine", cell: ({ agent }) => <a href={agentLink(agent.id)}>{agent.hostname}</a> },
     {
       head: "Message",
       kind: "text",

@@ -91,7 +91,7 @@ function Start({ draft, mistake, isComplete, plan }: StartProps) {
           <Fit plan={plan} />
         ) : (
           <p class={mistake ? "problem" : "muted"}>
-            {mistake ?? "Enter a command for each task to see which agents can run it."}
+            {mistake ?? "Enter a command for each task to see which machines can run it."}
           </p>
         )}
       </div>
@@ -136,9 +136,7 @@ function Fit({ plan: { data, error } }: { readonly plan: Read<RunFit | null> }) 
   if (!data) return <p class="muted">Checking for free resources…</p>;
   return (
     <p class={data.starts === "NOW" ? "controls" : "controls warning"}>
-      <span>
-        {data.starts === "NOW" ? data.sentence : `The run would be pending. ${data.sentence}`}
-      </span>
+      <span>{data.starts === "NOW" ? data.sentence : `The run would wait. ${data.sentence}`}</span>
       {data.agents.map(({ id, hostname }) => (
         <a key={id} href={agentLink(id)}>
           {hostname}

@@ -139,7 +139,7 @@ function taskColumns(chosen: LaunchedTask): readonly Column<LaunchedTask>[] {
       ),
     },
     {
-      head: "Agent",
+      head: "Machine",
       cell: (task) => <a href={agentLink(task.agent.id)}>{hostText(task.agent.hostname, task)}</a>,
     },
     { head: "Message", kind: "text", cell: ({ message }) => message },

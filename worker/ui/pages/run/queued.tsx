@@ -4,7 +4,7 @@ import { RUNS_FRAMEWORK, runClaimId } from "../../../protocol/run-tasks.ts";
 import type { Run } from "../../../protocol/runs.ts";
 import { formatAmounts, formatNumber } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
-import { agentLink, pageLink, taskLink } from "../../client/links.ts";
+import { agentLink, taskLink, teamLink } from "../../client/links.ts";
 import { useRead } from "../../client/read.ts";
 import { ReadProblem } from "../../parts/loaded.tsx";
 import { Facts, Section } from "../../parts/page.tsx";
@@ -30,13 +30,13 @@ export function Queued({ run: { id, role, why, priority } }: { readonly run: Run
   const start = entry?.expectedStart;
   return (
     <div class="columns">
-      <Section title="Queue" aside={<a href={pageLink("queue")}>Whole queue</a>}>
-        <ReadProblem read={read} what="the queue" />
+      <Section title="Why it waits" aside={<a href={teamLink(role)}>{`Team ${role}`}</a>}>
+        <ReadProblem read={read} what="the waiting work" />
         <Facts
           facts={{
             Place:
               entry &&
-              `${formatNumber(entry.place)} among the runs of role ${role}${claim?.place ? `, ${formatNumber(claim.place)} in the whole queue` : ""}`,
+              `${formatNumber(entry.place)} among the runs of team ${role}${claim?.place ? `, ${formatNumber(claim.place)} among all waiting work` : ""}`,
             "Expected start": start ? (
               <span>
                 <strong>{startText(start, nowMs)}</strong> <small>{exactTime(start)}</small>
@@ -46,7 +46,7 @@ export function Queued({ run: { id, role, why, priority } }: { readonly run: Run
             ),
             Reason: why,
             Priority: priority,
-            "Held for it": claim && Object.values(claim.held).some(Boolean) && (
+            "Kept for it": claim && Object.values(claim.held).some(Boolean) && (
               <Held claim={claim} />
             ),
           }}
@@ -58,11 +58,11 @@ export function Queued({ run: { id, role, why, priority } }: { readonly run: Run
 }
 
 function unknownStart(claim: ListedClaim | undefined): string {
-  if (claim?.status === "IMPOSSIBLE") return "Not with the current agents and quota";
+  if (claim?.status === "IMPOSSIBLE") return "Not with the current machines and quota";
   const isOpenEnded = claim?.blockers.some(({ ends }) => ends === undefined);
   if (isOpenEnded) return "Unknown: it waits for tasks without a time limit";
   if (claim?.waits_for) return "Unknown: other work goes first";
-  return claim?.status === "HOLDING" ? "Unknown" : "Unknown until resources are held for it";
+  return claim?.status === "HOLDING" ? "Unknown" : "Unknown until resources are kept for it";
 }
 
 function Held({ claim: { held, agents, agent_count } }: { readonly claim: ListedClaim }) {
@@ -87,8 +87,8 @@ const blockerColumns: readonly Column<ClaimTask>[] = [
       <a href={taskLink({ id, framework: { id: framework_id } })}>{claimTaskName({ id, name })}</a>
     ),
   },
-  { head: "Role", kind: "extra", cell: ({ role }) => role },
-  { head: "Agent", cell: ({ hostname }) => hostname },
+  { head: "Team", kind: "extra", cell: ({ role }) => role },
+  { head: "Machine", cell: ({ hostname }) => hostname },
   {
     head: "Ends",
     kind: "number",

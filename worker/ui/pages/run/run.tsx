@@ -12,7 +12,7 @@ import { shownState } from "../../../sdk/views/run.ts";
 import { stateMark } from "../../../sdk/views/states.ts";
 import { formatSpan } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
-import { NEW_RUN, pageLink, roleLink } from "../../client/links.ts";
+import { NEW_RUN, pageLink, teamLink } from "../../client/links.ts";
 import { type Read, useRead } from "../../client/read.ts";
 import { Id } from "../../parts/copy.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
@@ -101,7 +101,7 @@ function propertiesOf(run: Run) {
     ID: <Id id={id} />,
     Number: run.number?.toString(),
     Type: kindOf(run),
-    Role: role === "*" ? role : <a href={roleLink(role)}>{role}</a>,
+    Team: role === "*" ? role : <a href={teamLink(role)}>{role}</a>,
     Owner: owner,
     Created: <Time at={created} />,
     "Total time": ended && formatSpan(Date.parse(ended) - Date.parse(created)),

@@ -25,7 +25,7 @@ import { isArray, kindOf, progressOf, urgentFirst } from "../../text/runs.ts";
 import { RunBadge } from "../run/states.tsx";
 
 /** The filter `running` would leave out every array that still has a pending instance. */
-const TABS = { "": "All", live: "Active", waiting: "Pending", failed: "Failed" };
+const TABS = { "": "All", live: "Active", waiting: "Waiting", failed: "Failed" };
 const POLL_MS = { runs: 5_000, queue: 15_000 };
 
 export function RunsPage() {
@@ -85,7 +85,7 @@ function columnsOf(queue: readonly QueuedRun[]): readonly Column<ListedRun>[] {
     const entry = queue.find(({ id }) => id === run.id);
     if (shownState(run) !== "WAITING" && (message || !entry))
       return message && <OneLine text={message} />;
-    if (entry === undefined) return <a href={runLink(run.id)}>Why is it pending?</a>;
+    if (entry === undefined) return <a href={runLink(run.id)}>Why is it waiting?</a>;
     return firstLine(entry.reason);
   };
   return [

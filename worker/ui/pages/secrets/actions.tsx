@@ -186,12 +186,12 @@ function useUsers(initial: SecretUsers) {
   const fields = (
     <div>
       <p class="muted">
-        Tasks launched by operators can use every secret. Other tasks need one of these roles or
-        principals, separated by commas.
+        Tasks launched by operators can use every secret. Other tasks need one of these teams or
+        users, separated by commas.
       </p>
       <div class="fields">
-        {field("roles", "Roles", "web, batch/%")}
-        {field("principals", "Principals", "alice, ci-*")}
+        {field("roles", "Teams", "web, batch/%")}
+        {field("principals", "Users", "alice, ci-*")}
       </div>
     </div>
   );

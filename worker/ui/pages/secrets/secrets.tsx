@@ -34,8 +34,8 @@ const columnsOf = (dependents: readonly Dependent[] | undefined): readonly Colum
     cell: ({ users: { roles = [], principals = [] } }) =>
       [
         "operators",
-        ...roles.map((role) => `role ${role}`),
-        ...principals.map((name) => `principal ${name}`),
+        ...roles.map((role) => `team ${role}`),
+        ...principals.map((name) => `user ${name}`),
       ].map((user) => <Tag key={user}>{user}</Tag>),
   },
   {

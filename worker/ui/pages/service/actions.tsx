@@ -85,7 +85,9 @@ export function Scale({ service }: { readonly service: Service }) {
     >
       <Field
         label={
-          definition.rimrock.everyAgent ? "Instances per agent (1 to run, 0 to stop)" : "Instances"
+          definition.rimrock.everyAgent
+            ? "Instances per machine (1 to run, 0 to stop)"
+            : "Instances"
         }
         initial={instances}
         onText={(text) => setInstances(text.trim())}

@@ -197,7 +197,7 @@ function Restore({ service, member, backup }: Series & { readonly backup: Volume
         this dialog open until the restore has finished.
       </p>
       <AgentChoice
-        placeholder={home ? `${hostOf(home)} (current)` : "Choose an agent"}
+        placeholder={home ? `${hostOf(home)} (current)` : "Choose a machine"}
         exceptId={home?.agent_id}
         onAgent={setAgent}
       />

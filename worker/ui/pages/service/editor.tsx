@@ -56,7 +56,7 @@ function Editor(props: Draft) {
       file={file}
       command={command}
       onDone={onDone}
-      editor={(plan) => <FileEditor what="A service, a pod or a group" plan={plan} {...props} />}
+      editor={(plan) => <FileEditor what="A service, a pod or a project" plan={plan} {...props} />}
     />
   );
 }

@@ -151,7 +151,7 @@ const CONSEQUENCES: Readonly<Record<KillMode, string>> = {
   restart: "Restart the instance",
   scale: "Scale the service down by one",
   wipe: "Delete the instance's persistent volumes and their data, and start a new instance",
-  replace: "Start a new instance on another agent, and keep any old volumes as detached volumes",
+  replace: "Start a new instance on another machine, and keep any old volumes as detached volumes",
 };
 
 function modesOf(

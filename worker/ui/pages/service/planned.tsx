@@ -68,7 +68,7 @@ export function Planned(props: PlannedProps) {
 
 const CONSENTS = {
   force: "Replace the deployment in progress",
-  anyway: "Deploy anyway: instances stay pending until an agent can run them",
+  anyway: "Deploy anyway: instances wait until a machine can run them",
 };
 
 function Step({ id, summary, fields, misfit, destroys_data, warnings = [] }: PlannedService) {

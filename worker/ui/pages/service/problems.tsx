@@ -47,7 +47,7 @@ export function Problems({ service }: { readonly service: Service }) {
       </div>
       <div>
         {obstacles.length > 0 && (
-          <Section title="Why instances are pending">
+          <Section title="Why instances are waiting">
             <Table
               label="Placement failures"
               columns={obstacleColumns}
@@ -78,7 +78,7 @@ function Setback({ serviceId, last }: { readonly serviceId: string; readonly las
 }
 
 const obstacleColumns: readonly Column<Obstacle>[] = [
-  { head: "Agents", kind: "number", cell: ({ agents }) => formatNumber(agents) },
+  { head: "Machines", kind: "number", cell: ({ agents }) => formatNumber(agents) },
   { head: "Reason", kind: "text", cell: ({ reason }) => reason },
   {
     head: "Hosts",

@@ -4,7 +4,7 @@ import { useLayoutEffect } from "hono/jsx/dom";
 import type { Service } from "../../../protocol/services/answers.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
 import { requestText } from "../../../sdk/views/resources.ts";
-import { projectIdOf, roleLink, serviceLink } from "../../client/links.ts";
+import { projectIdOf, serviceLink, teamLink } from "../../client/links.ts";
 import { useServices } from "../../client/services.ts";
 import { TabbedPage, type TabView } from "../../parts/tabbed-page.tsx";
 import { Time } from "../../parts/time.tsx";
@@ -86,7 +86,7 @@ function propertiesOf(service: Service) {
     Project: project && <a href={serviceLink(project)}>{project}</a>,
     URL: url && <Url url={url} />,
     Type: kindText(definition),
-    Role: <a href={roleLink(role)}>{role}</a>,
+    Team: <a href={teamLink(role)}>{role}</a>,
     "Per instance": requestText({ ...definition, ...resources }),
     Version: version_number && (
       <a href={serviceLink(id, { tab: "history" })}>{`v${version_number}`}</a>

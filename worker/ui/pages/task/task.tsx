@@ -14,11 +14,11 @@ import {
   frameworkLink,
   jobLink,
   pageLink,
-  roleLink,
   runLink,
   serviceLink,
   type TaskTab,
   taskLink,
+  teamLink,
 } from "../../client/links.ts";
 import { navigate, useParameters } from "../../client/location.ts";
 import { useTask } from "../../client/task.ts";
@@ -89,8 +89,8 @@ function propertiesOf(task: TaskRecord) {
     Job: job && <a href={jobLink(job.name, { due })}>{job.name}</a>,
     Run: run && <a href={runLink(run)}>{run}</a>,
     Framework: <a href={frameworkLink(framework.id)}>{frameworkTitle(framework)}</a>,
-    Role: <a href={roleLink(role)}>{role}</a>,
-    Agent: <a href={agentLink(agent.id)}>{agent.hostname || agent.id}</a>,
+    Team: <a href={teamLink(role)}>{role}</a>,
+    Machine: <a href={agentLink(agent.id)}>{agent.hostname || agent.id}</a>,
     Resources: formatAmounts(resources),
     Launched: launched && <Time at={launched} />,
     ID: <Id id={id} />,

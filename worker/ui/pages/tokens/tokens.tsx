@@ -29,13 +29,13 @@ const NAMED = 20;
 
 const columnsOf = (all: readonly rimrock.Token[]): readonly Column<rimrock.Token>[] => [
   {
-    head: "Principal or machine",
+    head: "User or machine",
     kind: "name",
     cell: ({ machine, principal }) => machine ?? principal,
   },
   { head: "Kind", cell: ({ kind, form }) => <Tag>{`${kind} ${form}`}</Tag> },
   {
-    head: "Roles",
+    head: "Teams",
     kind: "text",
     cell: ({ roles }) => roles?.map((role) => <Tag key={role}>{role}</Tag>),
   },
@@ -70,7 +70,7 @@ export function TokensPage() {
     label: "New token…",
     title: "Create a token",
     keys: ["n"],
-    run: () => openDialog("New token", <NewToken />),
+    run: () => openNewToken(),
   };
   return (
     <Page
@@ -193,8 +193,14 @@ function withKind(terms: typeof NEW_TERMS, kind: string): typeof NEW_TERMS {
   return { ...terms, kind, lifetime: isSame ? terms.lifetime : lifetimeOf(kind) };
 }
 
-function NewToken() {
-  const [terms, setTerms] = useState(NEW_TERMS);
+/** With a `team`, the form starts as access for one of its members. */
+export function openNewToken(team?: string): void {
+  const initial = team ? { ...NEW_TERMS, kind: "team", team } : NEW_TERMS;
+  openDialog("New token", <NewToken initial={initial} />);
+}
+
+function NewToken({ initial }: { readonly initial: typeof NEW_TERMS }) {
+  const [terms, setTerms] = useState(initial);
   const set = (name: keyof typeof terms) => (text: string) =>
     setTerms((old) => ({ ...old, [name]: text.trim() }));
   const setKind = (kind: string): void => setTerms((old) => withKind(old, kind));
@@ -222,27 +228,20 @@ function NewToken() {
   };
   return (
     <Confirm label="Create" isReady={(isTeam ? team : name) !== ""} act={act}>
-      <Field
-        label={isTeam ? "Colleague's name" : "Principal (user or program name)"}
-        onText={set("name")}
-      />
+      <Field label={isTeam ? "Colleague's name" : "User or program name"} onText={set("name")} />
       <label>
         Kind
         <select onChange={(event) => setKind(fieldValue(event))}>
           {Object.entries(KINDS).map(([value, title]) => (
-            <option value={value}>{title}</option>
+            <option value={value} selected={value === kind}>
+              {title}
+            </option>
           ))}
         </select>
       </label>
       <div>
         {isTeam && (
-          <Field
-            key="team"
-            label="Team (role)"
-            initial={team}
-            hint="physics"
-            onText={set("team")}
-          />
+          <Field key="team" label="Team" initial={team} hint="physics" onText={set("team")} />
         )}
         {kind === "framework" && (
           <Field

@@ -18,7 +18,7 @@ export function UsageCharts({ since }: { readonly since: string }) {
   const show = (series: ResourceSeries) =>
     series.resources.cpus?.allocated.some(Boolean) && (
       <div class="columns">
-        <Section title="Allocated by role">
+        <Section title="Allocated by team">
           {RESOURCES.map((name) => (
             <RoleBandsChart key={name} resource={name} series={series} height={120} />
           ))}

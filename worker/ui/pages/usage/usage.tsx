@@ -7,7 +7,7 @@ import type { UsageReport } from "../../../protocol/records/usage-report.ts";
 import { asEntered } from "../../../sdk/paths.ts";
 import { formatNumber } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
-import { agentLink, frameworkLink, roleLink } from "../../client/links.ts";
+import { agentLink, frameworkLink, teamLink } from "../../client/links.ts";
 import { useParameters } from "../../client/location.ts";
 import { useRead } from "../../client/read.ts";
 import { Bar } from "../../parts/bar.tsx";
@@ -31,7 +31,7 @@ export function UsagePage() {
     keys: [asked],
   });
   const { total, reaches_back_to } = read.data ?? {};
-  const tabs = { "": "Role", user: "User", framework: "Framework", agent: "Agent", day: "Day" };
+  const tabs = { "": "Team", user: "User", framework: "Framework", agent: "Machine", day: "Day" };
   return (
     <Page
       title="Usage"
@@ -69,7 +69,7 @@ function hours(line: Line, measure: UsageMeasure, name: string): string {
 }
 
 function nameOf({ role, user, framework, agent, day, hour }: Line) {
-  if (role) return <a href={roleLink(role)}>{role}</a>;
+  if (role) return <a href={teamLink(role)}>{role}</a>;
   if (framework) return <a href={frameworkLink(framework.id)}>{frameworkTitle(framework)}</a>;
   return agent ? (
     <a href={agentLink(agent.id)}>{agent.hostname || agent.id}</a>
@@ -135,7 +135,7 @@ function Report({ usage, total, prices, next, incomplete }: UsageReport) {
         <p class="warning">Some usage is missing: the database has not caught up yet.</p>
       )}
       {next && (
-        <p class="warning">{`Showing the first ${formatNumber(usage.length)} groups. Run the command above to list all of them.`}</p>
+        <p class="warning">{`Showing the first ${formatNumber(usage.length)} rows. Run the command above to list all of them.`}</p>
       )}
       <div class="usage-totals">
         <Table

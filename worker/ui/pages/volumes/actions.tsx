@@ -70,10 +70,10 @@ function Move({ volume }: OfVolume) {
     >
       <p>
         Stops the instances that use {described(volume)}, copies their volumes, and starts them on
-        the other agent. The old copies are kept, detached. The data passes through your browser, so
-        keep this dialog open and this tab visible.
+        the other machine. The old copies are kept, detached. The data passes through your browser,
+        so keep this dialog open and this tab visible.
       </p>
-      <AgentChoice placeholder="Choose an agent" exceptId={volume.agent_id} onAgent={setAgent} />
+      <AgentChoice placeholder="Choose a machine" exceptId={volume.agent_id} onAgent={setAgent} />
       {log}
     </Confirm>
   );
@@ -252,12 +252,12 @@ function NewVolume() {
   return (
     <Confirm label="Create" isReady={service !== "" && agent !== ""} act={act}>
       <p>
-        Creates an empty, detached copy of a service's volumes on an agent, into which you can
+        Creates an empty, detached copy of a service's volumes on a machine, into which you can
         restore an archive. To move a service with its data, choose Move in its volume's row
         instead.
       </p>
       <Field label="Service" hint="/shop/db" onText={set("service")} />
-      <Field label="Agent" hint="hostname or ID" onText={set("agent")} />
+      <Field label="Machine" hint="hostname or ID" onText={set("agent")} />
       <Field label="Member (only for a set)" hint="0" onText={set("member")} />
     </Confirm>
   );

@@ -52,7 +52,7 @@ const columns: readonly Column<MeasuredVolume>[] = [
       </span>
     ),
   },
-  { head: "Agent", cell: (volume) => <a href={agentLink(volume.agent_id)}>{hostOf(volume)}</a> },
+  { head: "Machine", cell: (volume) => <a href={agentLink(volume.agent_id)}>{hostOf(volume)}</a> },
   { head: "Size", kind: "number", cell: ({ size_mb }) => formatAmount("disk", size_mb) },
   { head: "Used", kind: "number", cell: usedText },
   { head: "Last backup", cell: ({ last_backup: at }) => at && <Time at={at} /> },

@@ -79,13 +79,21 @@ export function Chips({ names }: { readonly names: readonly string[] }) {
             title="Remove this filter"
             href={linkWith({ [name]: values.filter((other) => other !== value) })}
           >
-            {`${name}: ${value.replace(/^[0-9a-f-]{36}-/, "…")} ×`}
+            {`${LABELS[name] ?? name}: ${value.replace(/^[0-9a-f-]{36}-/, "…")} ×`}
           </a>
         )),
       )}
     </span>
   );
 }
+
+/** The parameters keep the API's names. */
+const LABELS: Readonly<Record<string, string>> = {
+  role: "team",
+  group: "project",
+  agent: "machine",
+  principal: "user",
+};
 
 const HINTS: Readonly<Record<string, string>> = {
   state: "live, ended, or a state",
@@ -117,7 +125,7 @@ function FilterForm({ names, marks }: Pick<FilterBarProps, "names" | "marks">) {
           .filter((name) => name !== "text")
           .map((name) => (
             <label key={name}>
-              {name}
+              {LABELS[name] ?? name}
               <input
                 value={parameters.get(name) ?? ""}
                 placeholder={hints[name]}

@@ -36,11 +36,12 @@ interface ListProps<K extends ListKind> {
 
 export function List<K extends ListKind>({ children, empty, ...props }: ListProps<K>) {
   const { kind, read, filters } = props.list;
+  const what = kind === "agents" ? "machines" : kind;
   const faulty = kind === "frameworks" ? "away" : "faulty";
   const states = read.data && withOff(read.data.states, read.data.off);
   useActions([
     {
-      title: `Toggle: only ${kind} with problems`,
+      title: `Toggle: only ${what} with problems`,
       keys: ["!"],
       run: () => setParameters({ state: filters.state?.includes(faulty) ? "" : faulty }),
     },
@@ -50,17 +51,17 @@ export function List<K extends ListKind>({ children, empty, ...props }: ListProp
       empty
     ) : (
       <Empty>
-        No {kind} match <Chips names={listFilters[kind]} />
+        No {what} match <Chips names={listFilters[kind]} />
       </Empty>
     );
   return (
     <div>
-      <FilterBar what={kind} names={listFilters[kind]} states={states}>
+      <FilterBar what={what} names={listFilters[kind]} states={states}>
         {children}
       </FilterBar>
       <Loaded
         read={read}
-        what={`the ${kind}`}
+        what={`the ${what}`}
         show={(page) => (page.count === 0 ? nothing : <Rows {...props} page={page} />)}
       />
     </div>

@@ -52,7 +52,7 @@ export const taskColumns: readonly ListColumn<TaskRecord>[] = [
     sort: "framework",
     cell: ({ framework }) => <a href={frameworkLink(framework.id)}>{frameworkTitle(framework)}</a>,
   },
-  { head: "Role", kind: "extra", width: "1.2fr", sort: "role", cell: ({ role }) => role },
+  { head: "Team", kind: "extra", width: "1.2fr", sort: "role", cell: ({ role }) => role },
   {
     head: "Host",
     kind: "extra",

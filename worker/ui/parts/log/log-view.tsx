@@ -11,11 +11,12 @@ import { useActions } from "../../client/actions.ts";
 import { setParameters, useParameters } from "../../client/location.ts";
 import { useStore } from "../../client/store.ts";
 import { sentenceOf } from "../../text/answers.ts";
-import { spansOf } from "../../text/log-lines.ts";
+import { spansOf, withOpenCodes } from "../../text/log-lines.ts";
 import { SearchField } from "../list/filter-bar.tsx";
 import { Problem } from "../loaded.tsx";
 import { notify } from "../notice.tsx";
 import { exactTime, Time } from "../time.tsx";
+import { Colored } from "./colored.tsx";
 import { downloadFile, downloadLog, outputFiles } from "./files.ts";
 import { type Chunk, Log, type LogFile, type ShownLog } from "./log.ts";
 import { MergedLog, type Source } from "./merged.ts";
@@ -225,8 +226,8 @@ function remarkOn({ problem, isKept, hasEnded, arrived }: Log) {
     return (
       isKept && (
         <p class="warning">
-          The task's files on the agent are unavailable. Showing the end of the log, which was saved
-          to object storage.
+          The task's files on the machine are unavailable. Showing the end of the log, which was
+          saved to object storage.
         </p>
       )
     );
@@ -247,14 +248,14 @@ function remarkOn({ problem, isKept, hasEnded, arrived }: Log) {
     <p class="warning">
       {hasEnded
         ? "File not found: it was never written, or was deleted with the task's sandbox directory or machine."
-        : "The file does not exist on the agent yet."}
+        : "The file does not exist on the machine yet."}
     </p>
   );
 }
 
 const Lines = memo(({ chunk, wanted }: { readonly chunk: Chunk; readonly wanted: string }) => {
   const { name, lines, source, timeMs } = chunk;
-  const shown = lines
+  const shown = withOpenCodes(lines)
     .map(spansOf)
     .map((spans) => ({ spans, line: spans.map(({ text }) => text).join("") }))
     .filter(({ line }) => `${source ?? ""} ${line}`.toLowerCase().includes(wanted));
@@ -266,7 +267,7 @@ const Lines = memo(({ chunk, wanted }: { readonly chunk: Chunk; readonly wanted:
         <div class={isNote(line) ? "log-note" : ""}>
           {timeMs ? <span class="log-source log-time">{`${exactTime(timeMs)} `}</span> : ""}
           {source && <span class="log-source">{`${source} `}</span>}
-          {spans.map(({ text, classes }) => (classes ? <span class={classes}>{text}</span> : text))}
+          <Colored spans={spans} />
         </div>
       ))}
     </div>

@@ -7,7 +7,7 @@ import {
   type ListedClaim,
 } from "../../../protocol/records/claims.ts";
 import { formatAmounts, formatCount } from "../../../std/readable.ts";
-import { agentLink, roleLink, taskLink } from "../../client/links.ts";
+import { agentLink, taskLink, teamLink } from "../../client/links.ts";
 import { linkWith } from "../../client/location.ts";
 import { workLink } from "../../client/work-link.ts";
 import { Loaded } from "../../parts/loaded.tsx";
@@ -33,12 +33,12 @@ export function Claim({ name }: { readonly name: string }) {
         <InTheWay claim={claim} />
       </div>
     ) : (
-      <Section title="Not in the queue" aside={close}>
+      <Section title="No longer waiting" aside={close}>
         <Empty>This work has started or was canceled, or you may not view it.</Empty>
       </Section>
     );
   };
-  return <Loaded read={read} what="the queue entry" show={show} />;
+  return <Loaded read={read} what="the waiting work" show={show} />;
 }
 
 function Standing({ claim }: { readonly claim: ListedClaim }) {
@@ -48,10 +48,10 @@ function Standing({ claim }: { readonly claim: ListedClaim }) {
     Reason: claim.reason,
     "Expected start": expectedStart(claim, useNowMs()),
     Workload: <a href={workLink(claim)}>{claim.name}</a>,
-    Role: <a href={roleLink(role)}>{role}</a>,
+    Team: <a href={teamLink(role)}>{role}</a>,
     Needs: `${claimSize(claim)}${claim.together ? ", all at once" : ""}`,
-    Held: agent_count > 0 && formatAmounts(held),
-    Agents: agents.length > 0 && (
+    "Kept for it": agent_count > 0 && formatAmounts(held),
+    Machines: agents.length > 0 && (
       <span class="words">
         {agents.map(({ id, hostname }) => (
           <a href={agentLink(id)}>{hostname}</a>
@@ -59,7 +59,7 @@ function Standing({ claim }: { readonly claim: ListedClaim }) {
         {agent_count > agents.length && `and ${agent_count - agents.length} more`}
       </span>
     ),
-    Queued: <Time at={claim.since} />,
+    "Waiting since": <Time at={claim.since} />,
   };
   return <Facts facts={facts} />;
 }
@@ -74,8 +74,8 @@ const columns: readonly Column<Row>[] = [
       <a href={taskLink({ id, framework: { id: framework_id } })}>{claimTaskName({ id, name })}</a>
     ),
   },
-  { head: "Role", cell: ({ role }) => role },
-  { head: "Agent", cell: ({ hostname }) => hostname },
+  { head: "Team", cell: ({ role }) => role },
+  { head: "Machine", cell: ({ hostname }) => hostname },
   {
     head: "Ends at the latest",
     cell: ({ ends, isVictim }) => (

@@ -4,6 +4,7 @@ import { useMemo } from "hono/jsx/dom";
 import { formatAmount, formatCount } from "../../../std/readable.ts";
 import { search } from "../../client/api.ts";
 import { pageLink } from "../../client/links.ts";
+import { useParameters } from "../../client/location.ts";
 import { useRead } from "../../client/read.ts";
 import { Loaded } from "../../parts/loaded.tsx";
 import { Empty, Section } from "../../parts/page.tsx";
@@ -13,7 +14,7 @@ import { HeatCanvas, HeatLegend } from "../agents/heat-canvas.tsx";
 
 const AGENTS_MAX = 200;
 
-/** Of a larger cluster, only the agents that hold room. */
+/** Of a larger cluster, only the agents that keep room. */
 async function readAgents() {
   const find = (state: readonly string[]) =>
     search("agents", { state, fields: heatFields, limit: AGENTS_MAX });
@@ -23,24 +24,28 @@ async function readAgents() {
   return { agents, count, isWhole };
 }
 
-export function HeldRoom({ resource }: { readonly resource: string }) {
+export function HeldRoom() {
+  const resource = useParameters().get("resource") || "cpus";
   const read = useRead(readAgents, { on: { types: ["agent", "claim"] }, everyMs: 15_000 });
   const show = ({ agents, count, isWhole }: Awaited<ReturnType<typeof readAgents>>) => {
     const holding = agents.filter(({ holds }) => holds);
     const held = holding.reduce((sum, agent) => sum + heldOn(agent, resource), 0);
-    const more = isWhole || count === agents.length ? "" : ` (of ${count} that hold room)`;
-    const where = `${formatCount(holding.length, "agent")}${more}`;
+    const more = isWhole || count === agents.length ? "" : ` (of ${count} that keep room)`;
+    const where = `${formatCount(holding.length, "machine")}${more}`;
     return holding.length === 0 ? (
-      <Empty>No agent is holding room for work in the queue.</Empty>
+      <Empty>No machine keeps room for waiting work.</Empty>
     ) : (
       <AgentMap agents={agents} resource={resource}>
-        {`${formatAmount(resource, held)} ${resourceWord(resource)} held on ${where}`}
+        {`${formatAmount(resource, held)} ${resourceWord(resource)} kept on ${where}`}
       </AgentMap>
     );
   };
   return (
-    <Section title="Held room" aside={<a href={pageLink("agents", { view: "map" })}>Agent map</a>}>
-      <Loaded read={read} what="the agents" show={show} />
+    <Section
+      title="Room kept for waiting work"
+      aside={<a href={pageLink("agents", { view: "map" })}>Heat map</a>}
+    >
+      <Loaded read={read} what="the machines" show={show} />
     </Section>
   );
 }

@@ -14,7 +14,7 @@ import { groupPreemptions, type Preemption } from "../../text/sharing.ts";
 
 const types = ["task.preempted"];
 const EVENTS_MAX = 200;
-const ROWS_MAX = 8;
+const ROWS_MAX = 50;
 
 const columns: readonly Column<Preemption>[] = [
   { head: "When", cell: ({ time }) => <Time at={time} /> },
@@ -45,7 +45,7 @@ const columns: readonly Column<Preemption>[] = [
 
 function causeOf({ claim, ground, task }: Preemption): string {
   if (ground === "SPARE") return "It ran on spare CPUs";
-  const role = claim?.role ?? "Its role";
+  const role = claim?.role ?? "Its team";
   if (ground === "SHARE") return `${role} was below its fair share`;
   return ground === "GUARANTEE"
     ? `${role} was below its guarantee`
