@@ -15,6 +15,7 @@ import { secretCommands } from "../cli/commands/secret.ts";
 import { serviceCommands } from "../cli/commands/service/index.ts";
 import { status } from "../cli/commands/status.ts";
 import { taskCommands } from "../cli/commands/task/task.ts";
+import { teamCommands } from "../cli/commands/team.ts";
 import { volumeCommands } from "../cli/commands/volume.ts";
 import { whyCommands } from "../cli/commands/why.ts";
 import { type Command, EXIT_USAGE } from "../cli/toolkit/command.ts";
@@ -30,6 +31,7 @@ const COMMANDS = [
   ...runsCommands,
   ...volumeCommands,
   ...secretCommands,
+  ...teamCommands,
   ...roleCommands,
   ...claimCommands,
   ...agentCommands,

@@ -27,9 +27,9 @@ test("--team prints the line that logs the colleague in, and warns unless isolat
 });
 
 test.each([
-  ["--team *", "a team is one role"],
-  ["--team a/%", "a team is one role"],
-  ["--team=", "a team is one role"],
+  ["--team *", "specify one team"],
+  ["--team a/%", "specify one team"],
+  ["--team=", "specify one team"],
   ["--team a --kind operator", "either --team or --kind"],
   ["--team a --role b", "either --team or --role"],
   ["", "for a colleague, use --team"],

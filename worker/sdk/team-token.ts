@@ -33,7 +33,7 @@ export async function createTeamToken(
   { team, url, principal = team, description, lifetime_seconds = LIFETIME_SECONDS }: TeamTerms,
 ): Promise<TeamToken> {
   if (!/^[^\s*%,]+$/.test(team))
-    throw new SchedulerError("INVALID_CALL", `a team is one role, such as physics, not "${team}"`);
+    throw new SchedulerError("INVALID_CALL", `specify one team, such as physics, not "${team}"`);
   // This comes first, so that its failure cannot lose a token that exists.
   const [{ mode }, { tokens = [] }] = await Promise.all([
     operator.isolation.get(),
@@ -45,7 +45,7 @@ export async function createTeamToken(
   );
   if (other)
     fail(
-      `the principal ${principal} already has the token ${other.id} with different rights; choose another name with --principal`,
+      `the user ${principal} already has the token ${other.id} with different rights; choose another name for the user`,
     );
   const terms = { kind: "framework", principal, roles: [team], description, lifetime_seconds };
   const created = await operator.tokens.create(terms);

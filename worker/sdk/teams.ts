@@ -6,7 +6,7 @@ import type { Amounts } from "../protocol/records/records.ts";
 import type { RunPerson } from "../protocol/runs.ts";
 import type * as mesos from "../protocol/v1/mesos.ts";
 import { checkRole } from "../resources/roles.ts";
-import { formatResource } from "../std/readable.ts";
+import { formatResource, lastOf } from "../std/readable.ts";
 import { SchedulerError } from "./error.ts";
 import type { CallOptions } from "./master-client.ts";
 import { fail, failOption, reasonOf } from "./operation.ts";
@@ -72,6 +72,16 @@ export interface TeamPlan {
 
 /** Each part is one call to the master. The quota is first, as the likeliest to be refused. */
 const PARTS = ["quota", "personLimit", "weight", "priority", "noticeSeconds"] as const;
+const QUOTA = ["guarantee", "limit", "lends"] as const;
+/** A plan compares values, because the texts are rounded. */
+const ROWS = [
+  ["Weight", "weight"],
+  ["Guarantee", "guarantee", "lends"],
+  ["Limit", "limit"],
+  ["Limit per person", "personLimit"],
+  ["Priority", "priority"],
+  ["Preemptible", "noticeSeconds"],
+] as const;
 type Part = (typeof PARTS)[number];
 type SetOptions = CallOptions & { readonly force?: boolean | undefined };
 
@@ -98,7 +108,17 @@ export class Teams {
       this.#operator.allocation.claims({ role: name, ...options }),
     ]);
     const team = teams.find((it) => it.name === name);
-    if (!team) throw new SchedulerError("NOT_FOUND", `team ${name} has no work and no settings`);
+    if (!team) {
+      const others =
+        lastOf(
+          teams.map((it) => it.name),
+          10,
+        ) || "none";
+      throw new SchedulerError(
+        "NOT_FOUND",
+        `team ${name} has no work or settings; teams: ${others}`,
+      );
+    }
     const own = people.filter(({ role }) => `${role}/`.startsWith(`${name}/`));
     return { ...team, people: own, waiting: claims };
   }
@@ -116,7 +136,8 @@ export class Teams {
     const { plan, before } = await this.#prepare(name, changes, options);
     const done: Part[] = [];
     try {
-      for (const part of PARTS.filter((it) => differs(it, before, plan.settings))) {
+      for (const part of PARTS) {
+        if (!differs(part === "quota" ? QUOTA : [part], before, plan.settings)) continue;
         await this.#send(name, part, plan.settings, options);
         done.push(part);
       }
@@ -142,9 +163,17 @@ export class Teams {
     const settings = changed(before, asked);
     const problem = problemOf(name, settings);
     if (problem) failOption(problem);
-    const changes = Object.entries(teamSettingRows)
-      .map(([setting, text]) => ({ setting, before: text(before), after: text(settings) }))
-      .filter((it) => it.before !== it.after);
+    const parent = teams.find(
+      (it) => name.startsWith(`${it.name}/`) && it.settings.noticeSeconds !== null,
+    );
+    if (parent && asked.noticeSeconds === null)
+      failOption(`team ${name} is preemptible because ${parent.name} is; change that team`);
+    const changes = ROWS.filter(([, ...keys]) => differs(keys, before, settings)).map(
+      ([setting]) => {
+        const text = teamSettingRows[setting];
+        return { setting, before: text(before), after: text(settings) };
+      },
+    );
     const forecast = await this.#forecast(name, settings, { signal });
     return { before, plan: { name, isNew: !known, settings, changes, ...forecast } };
   }
@@ -195,9 +224,10 @@ export class Teams {
   }
 }
 
-/** An older master lacks `team`, but reports the same use as `consumed`. */
+/** A master of 0.3.0 lacks `team`, and its `due` also counts fleets that are closed to the team. */
 export function teamOf({ name, weight, rimrock: it }: mesos.Role): Team {
-  const older = { uses: teamAmounts(it?.consumed), fairShare: null, waitsFor: null };
+  const fairShare = it?.due_share === undefined ? null : teamAmounts(it.due);
+  const older = { uses: teamAmounts(it?.consumed), fairShare, waitsFor: null };
   const settings: TeamSettings = {
     weight,
     guarantee: it?.guarantees ?? {},
@@ -254,8 +284,7 @@ function problemOf(name: string, settings: TeamSettings): string | undefined {
   return `the guarantee of ${least} exceeds the limit of ${most}; change one of them`;
 }
 
-function differs(part: Part, a: TeamSettings, b: TeamSettings): boolean {
-  const keys = part === "quota" ? (["guarantee", "limit", "lends"] as const) : [part];
+function differs(keys: readonly (keyof TeamSettings)[], a: TeamSettings, b: TeamSettings): boolean {
   return keys.some((key) => !isSame(a[key], b[key]));
 }
 

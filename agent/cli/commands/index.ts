@@ -44,6 +44,7 @@ import { slurmCommands } from "./slurm/slurm.ts";
 import { start } from "./start/start.ts";
 import { status } from "./status.ts";
 import { taskCommands } from "./task/task.ts";
+import { teamCommands } from "./team.ts";
 import { tokenCommands } from "./token.ts";
 import { top } from "./top/top.ts";
 import { ui } from "./ui.ts";
@@ -81,6 +82,7 @@ export const commands: readonly Command[] = [
   proxy,
   ...filesCommands,
   ...secretCommands,
+  ...teamCommands,
   ...frameworkCommands,
   ...roleCommands,
   ...claimCommands,

@@ -37,20 +37,20 @@ const policyShow = defineCommand({
 const policySet = defineCommand({
   name: "policy set",
   summary: "Change the allocation policy",
-  description: `The allocation policy decides which role is offered free resources first. The change takes
+  description: `The allocation policy decides which team gets free resources first. The change takes
 effect immediately and survives restarts: outstanding resource offers are withdrawn and made
 again under the new policy. "rimrock policy show" lists the available policies.
 
-The command replaces all settings: one that you omit is turned off. With --reclaim-after, a role
-that has been below its fair share for that long preempts the tasks of preemptible roles that are
-above theirs. With --half-life, roles and people that have used more than their share get less
-for a while. "rimrock role list" shows both.`,
+The command replaces all settings: one that you omit is turned off. With --reclaim-after, a team
+that has been below its fair share for that long preempts the tasks of preemptible teams that are
+above theirs. With --half-life, teams and people that have used more than their share get less
+for a while. "rimrock team list" shows the fair shares.`,
   flags: {
     "reclaim-after": {
       kind: "duration",
       placeholder: "TIME",
       minimum: 0,
-      help: "let a role that has waited this long preempt tasks, up to its fair share",
+      help: "let a team that has waited this long preempt tasks, up to its fair share",
     },
     "min-run-time": {
       kind: "duration",
@@ -92,7 +92,7 @@ for a while. "rimrock role list" shows both.`,
     if (dropped.length > 0)
       warn(context, `this replaced all settings, and dropped ${dropped.join(" ")}`);
     if (reclaim_after_seconds !== undefined && !(await allocation.preemptible()).roles?.length)
-      warn(context, "no role is preemptible yet; run: rimrock role preemptible ROLE=NOTICE");
+      warn(context, "no team is preemptible yet; run: rimrock team set TEAM --preemptible 30s");
     const current = [policy, ...flags].join(" ");
     return printDone(context, `the allocation policy is now ${current}`, { policy, ...settings });
   },

@@ -9,11 +9,11 @@ import { amountsText } from "../toolkit/terminal/print.ts";
 export const rolePeople = defineList({
   name: "role people",
   changedBy: ["task"],
-  summary: "List what each person's runs use in a role, and what is due to them",
+  summary: "List what each person's runs use in a role, and their fair share",
   description: `The people who submit runs or Slurm jobs to one role get equal parts of it. A person is a
-token's principal (OWNER) and a Unix user. USE, DUE and PAST USE are in CPUs: an instance counts
-as the largest of its CPUs, its memory at 4 GB per CPU, and its GPUs at 8 CPUs each. PAST USE is
-an average, and needs a half-life; see "rimrock policy set --help".`,
+token's principal (OWNER) and a Unix user. USES, FAIR SHARE and PAST USE are in CPUs: an instance
+counts as the largest of its CPUs, its memory at 4 GB per CPU, and its GPUs at 8 CPUs each. PAST
+USE is an average, and needs a half-life; see "rimrock policy set --help".`,
   operands: { kind: "words", placeholder: "[ROLE]" },
   examples: ["rimrock role people", "rimrock role people lab --json"],
   run: async (_values, context) => {
@@ -26,8 +26,8 @@ an average, and needs a half-life; see "rimrock policy set --help".`,
         ROLE: (person: RunPerson) => person.role,
         OWNER: ({ owner }) => owner ?? "-",
         USER: ({ user }) => user ?? "-",
-        USE: ({ use }) => rounded(use),
-        DUE: ({ due }) => rounded(due),
+        USES: ({ use }) => rounded(use),
+        "FAIR SHARE": ({ due }) => rounded(due),
         "PAST USE": ({ pastUse }) => rounded(pastUse),
         WAITING: ({ waiting }) => String(waiting),
         LIMIT: ({ limit }) => amountsText(limit),

@@ -5,7 +5,8 @@ import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
 import type * as master from "../../../worker/protocol/v1/master.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { parseAmount } from "../../../worker/resources/amount.ts";
-import { shareText } from "../../../worker/sdk/views/role.ts";
+import { teamOf } from "../../../worker/sdk/teams.ts";
+import { teamNumberColumns } from "../../../worker/sdk/views/team.ts";
 import { parseDurationMs } from "../../../worker/std/duration.ts";
 import { formatSpan, percentOf } from "../../../worker/std/readable.ts";
 import { changeEach, printDone } from "../toolkit/change.ts";
@@ -34,14 +35,12 @@ const roleList = defineList({
   name: "role list",
   changedBy: ["audit", "framework", "task"],
   summary: "List roles with their weights, priorities, quotas and resources",
-  description: `A role is a group that resources are allocated to, such as a team. SHARE is the largest fraction
-of any one cluster resource that the role and its subroles use, divided by the role's weight. It
-counts spare CPUs and past use, and is the number that the reasons of waiting work quote.
-Under the drf (dominant resource fairness) policy, the role with the smallest share is offered
-free resources first. DUE is the role's fair share; a role with no waiting work leaves what it
-does not use to the others. PAST USE is its average part of the cluster, if the policy has a
-half-life. PREEMPTIBLE is the notice that the role's tasks get before they are preempted. --json
-also separates allocated from offered resources, and breaks them down by framework.`,
+  description: `A role is what Mesos calls a team. "rimrock team list --help" explains USES, FAIR SHARE and
+WAITS FOR. PAST USE is the role's average part of the cluster, if the policy has a half-life.
+PREEMPTIBLE is the notice that its tasks get before they are preempted. -o wide adds what is
+allocated or offered to it, with spare CPUs. --json breaks that down by framework, and has
+"share": the role's largest fraction of any one resource, divided by its weight. Under the drf
+(dominant resource fairness) policy, the role with the smallest gets free resources first.`,
   examples: ["rimrock role list", "rimrock role list --json"],
   run: async (_values, context) => {
     const { get_roles } = await context.operator.ask({ type: "GET_ROLES" });
@@ -53,16 +52,18 @@ also separates allocated from offered resources, and breaks them down by framewo
         WEIGHT: ({ weight }) => String(weight),
         PRIORITY: ({ priority }) => String(priority ?? 0),
         FRAMEWORKS: ({ frameworks }) => String(frameworks.length),
-        SHARE: shareText,
-        CPUS: ({ resources }) => cpusText(resources),
-        "MEM MB": ({ resources }) => String(scalarIn(resources, "mem")),
-        ...(items.some(({ due }) => due) && { DUE: dueText }),
+        ...teamNumberColumns,
+        "FAIR SHARE": fairShareText,
         ...(items.some(({ past_share }) => past_share !== undefined) && { "PAST USE": pastText }),
         GUARANTEED: guaranteesText,
         LIMIT: ({ limits, person_limit: each }) =>
           `${amountsText(limits)}${each ? ` (each person: ${amountsText(each)})` : ""}`,
         PREEMPTIBLE: ({ notice_seconds: notice }) =>
           notice === undefined ? "-" : formatSpan(notice * 1_000),
+      },
+      wide: {
+        CPUS: ({ resources }) => cpusText(resources),
+        "MEM MB": ({ resources }) => String(scalarIn(resources, "mem")),
       },
       empty: "no roles are in use; a role appears when a framework registers with it",
     });
@@ -72,13 +73,16 @@ also separates allocated from offered resources, and breaks them down by framewo
 type Roles = NonNullable<master.ResponseGetRoles["roles"]>;
 
 /** Resources include allocated and offered ones. A Mesos master omits Rimrock's fields. */
-function plainRole({ name, weight, frameworks, resources, rimrock }: Roles[number]) {
+function plainRole(role: Roles[number]) {
+  const { name, weight, frameworks, resources, rimrock } = role;
+  const { uses, fairShare, waitsFor } = teamOf(role);
   const { frameworks: parts, share, dominant, priority } = rimrock ?? {};
   return {
     name,
     weight,
     frameworks: (frameworks ?? []).map(({ value }) => value),
     resources: plainResources(resources),
+    ...{ uses, fairShare, waitsFor },
     ...(rimrock !== undefined && {
       priority,
       share,
@@ -115,12 +119,11 @@ function guaranteesText(role: { guarantees?: Amounts; lends?: boolean | undefine
   return `${amountsText(role.guarantees)}${role.lends ? " (lent when unused)" : ""}`;
 }
 
-/** "cpus=6 gpus=2 (reclaims in 45 s)". Memory is in the JSON. */
-function dueText({ due = {}, reclaims_seconds: seconds }: PlainRole): string {
-  const { mem: _, ...shown } = due;
-  if (seconds === undefined) return amountsText(shown);
-  const when = seconds > 0 ? `reclaims in ${formatSpan(seconds * 1_000)}` : "reclaiming";
-  return `${amountsText(shown)} (${when})`;
+/** "6 cpus, 2 gpus (reclaims in 45 s)" */
+function fairShareText(role: PlainRole): string {
+  const [share, seconds] = [teamNumberColumns["FAIR SHARE"](role), role.reclaims_seconds];
+  if (seconds === undefined) return share;
+  return `${share} (${seconds > 0 ? `reclaims in ${formatSpan(seconds * 1_000)}` : "reclaiming"})`;
 }
 
 /** "40% (gpus 12.5%)" */
@@ -384,17 +387,17 @@ async function warnOfOwnFrameworks(context: CommandContext, role: string): Promi
     );
 }
 
-/** `cpus=2` and the like; the error continues the flag's name. */
 function amountsOf(flag: string, texts: readonly string[]): Record<string, mesos.ValueScalar> {
-  const amounts: Record<string, mesos.ValueScalar> = {};
-  for (const text of texts) {
-    const [, kind = "", amount = ""] = /^([^=]+)=(.+)$/.exec(text) ?? [];
-    if (kind === "") failUsage(`${flag} must be KIND=AMOUNT, such as cpus=2, not "${text}"`);
-    const value = parseAmount(kind, amount);
-    if (!value.ok) failUsage(`${flag} ${text}: ${value.error}`);
-    amounts[kind] = { value: value.value };
-  }
-  return amounts;
+  const entries = texts.map((text) => amountOf(flag, text));
+  return Object.fromEntries(entries.map(([kind, value]) => [kind, { value }]));
+}
+
+/** `cpus=2` and the like; the error continues the flag's name. */
+export function amountOf(flag: string, text: string): readonly [kind: string, amount: number] {
+  const [, kind = "", amount = ""] = /^([^=]+)=(.+)$/.exec(text) ?? [];
+  if (kind === "") failUsage(`${flag} must be KIND=AMOUNT, such as cpus=2, not "${text}"`);
+  const value = parseAmount(kind, amount);
+  return value.ok ? [kind, value.value] : failUsage(`${flag} ${text}: ${value.error}`);
 }
 
 /** Parses operands such as `eng=2`. */

@@ -40,6 +40,12 @@ export const roleFlag = {
   },
 } as const satisfies Flags;
 
+export const lifetimeFlag = {
+  kind: "text",
+  placeholder: "TIME",
+  help: "time until it expires, such as 12h, 30d or forever",
+} as const;
+
 const create = defineCommand({
   name: "token create",
   summary: "Create an access token for a colleague, a framework or new machines",
@@ -67,11 +73,7 @@ them in. They can deploy, run and see only that team's work. For other access, u
       help: "name of the token's owner, used in access lists and the audit log (with --team, default: the team)",
     },
     ...roleFlag,
-    lifetime: {
-      kind: "text",
-      placeholder: "TIME",
-      help: "time until it expires, such as 12h, 30d or forever",
-    },
+    lifetime: lifetimeFlag,
     description: {
       kind: "text",
       placeholder: "TEXT",
@@ -141,7 +143,10 @@ them in. They can deploy, run and see only that team's work. For other access, u
   },
 });
 
-async function invite(context: CommandContext, terms: Omit<TeamTerms, "url">): Promise<number> {
+export async function invite(
+  context: CommandContext,
+  terms: Omit<TeamTerms, "url">,
+): Promise<number> {
   const { operator, terminal, master, json } = context;
   const url = plainUrl(master.url);
   const { id, token, expires, login, warning } = await createTeamToken(operator, { ...terms, url });
@@ -158,7 +163,7 @@ function saveText({ id, expires }: Pick<rimrock.Token, "id" | "expires">): strin
 }
 
 /** 0 means no expiry. */
-function lifetimeSeconds(text: string | undefined): number | undefined {
+export function lifetimeSeconds(text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
   if (text === "forever") return 0;
   const parsed = parseDurationMs(text, { bareUnit: "secs" });

@@ -1,5 +1,11 @@
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
 import { parseAmount } from "../../../worker/resources/amount.ts";
+import {
+  type TeamNumbers,
+  teamAmounts,
+  teamNumberColumns,
+  teamNumbers,
+} from "../../../worker/sdk/views/team.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import {
   defineCommand,
@@ -11,30 +17,30 @@ import {
 } from "../toolkit/command.ts";
 import { parseEach } from "../toolkit/command-line/parse.ts";
 import { alignColumns, counted, paint, printable, tableLines } from "../toolkit/terminal/print.ts";
-import { agentText, percent, reasonLines } from "../toolkit/terminal/reasons.ts";
+import { agentText, reasonLines } from "../toolkit/terminal/reasons.ts";
 import { taskRows } from "./claim.ts";
 
 const trialFlags = {
   quota: {
     kind: "texts",
-    placeholder: "ROLE=RESOURCES",
+    placeholder: "TEAM=RESOURCES",
     help: 'set a role\'s guarantee and limit, like "batch=cpus:10;mem:4096"',
   },
-  guarantee: { kind: "texts", placeholder: "ROLE=RESOURCES", help: "set only a role's guarantee" },
-  limit: { kind: "texts", placeholder: "ROLE=RESOURCES", help: "set only a role's limit" },
-  weight: { kind: "texts", placeholder: "ROLE=WEIGHT", help: "set a role's weight" },
-  priority: { kind: "texts", placeholder: "ROLE=PRIORITY", help: "set a role's priority" },
+  guarantee: { kind: "texts", placeholder: "TEAM=RESOURCES", help: "set only a team's guarantee" },
+  limit: { kind: "texts", placeholder: "TEAM=RESOURCES", help: "set only a team's limit" },
+  weight: { kind: "texts", placeholder: "TEAM=WEIGHT", help: "set a team's weight" },
+  priority: { kind: "texts", placeholder: "TEAM=PRIORITY", help: "set a team's priority" },
   agents: { kind: "texts", placeholder: "N@AGENT", help: "add N copies of an existing agent" },
   gone: { kind: "texts", placeholder: "AGENT", help: "remove this agent permanently" },
   drained: { kind: "texts", placeholder: "AGENT", help: "drain this agent" },
   tasks: {
     kind: "texts",
-    placeholder: "NxRESOURCES@ROLE",
+    placeholder: "NxRESOURCES@TEAM",
     help: 'launch N tasks, like "20xcpus:1;mem:128@batch"',
   },
   claim: {
     kind: "texts",
-    placeholder: "NxRESOURCES@ROLE",
+    placeholder: "NxRESOURCES@TEAM",
     help: 'queue N tasks that must start together, like "4xcpus:8;mem:16384@prod"',
   },
   "per-agent": {
@@ -53,10 +59,10 @@ export const whatIf = defineCommand({
   name: "what-if",
   summary: "Simulate how a change of quotas, agents or tasks affects scheduling",
   description: `Applies all the given changes to a copy of the current cluster state, and shows which tasks
-would run and how resources would be divided among roles. The real cluster is not changed.
+would run and how resources would be divided among teams. The real cluster is not changed.
 
 --tasks are launched by a simulated framework, unless --framework names a connected one. A
-simulated quota replaces the role's current quota. Agents are considered in random order, so
+simulated quota replaces the team's current quota. Agents are considered in random order, so
 with several agents the result is one of several possible outcomes.
 
 --tasks shows what fits now. --claim shows when work that has to wait would start, and which
@@ -121,7 +127,7 @@ function quotasOf(flags: TrialFlags): Result<rimrock.WhatIfQuota[], string> {
       const [role, resources] = parted(text, "=");
       const amounts = amountsOf(resources);
       if (role === "" || amounts === undefined) {
-        return err(`--${flag} must be ROLE=RESOURCES, such as batch=cpus:10, not "${text}"`);
+        return err(`--${flag} must be TEAM=RESOURCES, such as batch=cpus:10, not "${text}"`);
       }
       if (!amounts.ok) return err(`--${flag} ${text}: ${amounts.error}`);
       const quota = roles.get(role) ?? {};
@@ -153,7 +159,7 @@ function numbersOf(
   return parseEach(texts, (text) => {
     const [role, number] = parted(text, "=");
     if (role !== "" && isNumber(number)) return ok([role, Number(number)] as const);
-    return err(`--${flag} must be ROLE=NUMBER, not "${text}"`);
+    return err(`--${flag} must be TEAM=NUMBER, not "${text}"`);
   });
 }
 
@@ -181,7 +187,7 @@ function tasksOf(
   if (isCount && resources.includes(":") && role !== "") {
     return ok({ resources, count: number, role, framework });
   }
-  return err(`--${flag} must be NxRESOURCES@ROLE, such as 20xcpus:1;mem:128@batch, not "${text}"`);
+  return err(`--${flag} must be NxRESOURCES@TEAM, such as 20xcpus:1;mem:128@batch, not "${text}"`);
 }
 
 function claimsOf(flags: TrialFlags): Result<readonly rimrock.WhatIfClaim[], string> {
@@ -215,18 +221,15 @@ function outcomeText(answer: rimrock.WhatIfAnswer, terminal: Terminal): string {
     summary(answer),
   ];
   if (roles.length > 0) {
-    const rows = roles.map((row) => [row.role, ...cells(row), lacks(row)]);
-    lines.push(
-      "",
-      ...tableLines(terminal, ["ROLE", "ALLOCATED", "OFFERED", "SHARE", "UNMET GUARANTEE"], rows),
-    );
+    const heads = ["TEAM", ...Object.keys(teamNumberColumns), "OFFERED", "UNMET GUARANTEE"];
+    lines.push("", ...tableLines(terminal, heads, roles.map(teamCells)));
   }
   if (frameworks.length > 0) {
-    const rows = frameworks.map((row) => [nameOf(row), row.client.role, ...cells(row)]);
-    lines.push(
-      "",
-      ...tableLines(terminal, ["FRAMEWORK", "ROLE", "ALLOCATED", "OFFERED", "SHARE"], rows),
-    );
+    const rows = frameworks.map((row) => [
+      ...[nameOf(row), row.client.role],
+      ...[cell(row, "used"), cell(row, "offered")],
+    ]);
+    lines.push("", ...tableLines(terminal, ["FRAMEWORK", "TEAM", "ALLOCATED", "OFFERED"], rows));
   }
   if (roles.length === 0 && frameworks.length === 0) lines.push("nothing else would change");
   if (answer.is_one_of_many) lines.push("", paint(terminal, "dim", ONE_OF_MANY));
@@ -246,7 +249,7 @@ function summary(answer: rimrock.WhatIfAnswer): string {
 function tasksLines(tasks: rimrock.WhatIfPlaced, terminal: Terminal): string[] {
   const { placed, count, resources, role, agents = [], groups = [], if_declined: more } = tasks;
   const where = agents.map(({ agent, count: number }) => `${number} on ${agentText(agent)}`);
-  const head = `${placed} of ${counted(count, "task")} (${resources} each) would run in role ${role}`;
+  const head = `${placed} of ${counted(count, "task")} (${resources} each) would run in team ${role}`;
   const lines = [paint(terminal, placed === count ? "green" : "yellow", head)];
   if (where.length > 0) lines.push(`  ${where.join(", ")}`);
   if (more > 0)
@@ -264,7 +267,7 @@ const OUTCOMES: Readonly<Record<string, string>> = {
 function claimLines(claim: rimrock.WhatIfClaimed, terminal: Terminal): string[] {
   const { count, resources, role, status, place, agents = [], agent_count } = claim;
   const outcome = OUTCOMES[status] ?? `would be number ${place} in the queue`;
-  const head = `${counted(count, "task")} (${resources} each) in role ${role} ${outcome}`;
+  const head = `${counted(count, "task")} (${resources} each) in team ${role} ${outcome}`;
   if (status === "OFFERED") return [paint(terminal, "green", head), ""];
   const more = agent_count > agents.length ? ` and ${agent_count - agents.length} more` : "";
   const table = (title: string, rows: string[][]): string[] =>
@@ -283,16 +286,18 @@ interface Row {
   readonly after: rimrock.WhatIfHoldings;
 }
 
-function cells({ before, after }: Row): string[] {
-  return [
-    changed(amountsText(before.used), amountsText(after.used)),
-    changed(amountsText(before.offered), amountsText(after.offered)),
-    changed(percent(before.share), percent(after.share)),
-  ];
+function teamCells(row: rimrock.WhatIfRole): string[] {
+  // An older master reports only what is allocated.
+  const numbersIn = ({ team, used }: rimrock.WhatIfHoldings): TeamNumbers =>
+    team ? teamNumbers(team) : { uses: teamAmounts(used), fairShare: null, waitsFor: null };
+  const numbers = Object.values(teamNumberColumns).map((text) =>
+    changed(text(numbersIn(row.before)), text(numbersIn(row.after))),
+  );
+  return [row.role, ...numbers, cell(row, "offered"), cell(row, "unmet")];
 }
 
-function lacks({ before, after }: Row): string {
-  return changed(amountsText(before.unmet), amountsText(after.unmet));
+function cell({ before, after }: Row, part: "used" | "offered" | "unmet"): string {
+  return changed(amountsText(before[part]), amountsText(after[part]));
 }
 
 function changed(before: string, after: string): string {

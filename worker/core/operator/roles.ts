@@ -18,6 +18,7 @@ import { unreachable } from "../../std/assert.ts";
 import { DEFAULT_ROLE_SETTINGS } from "../allocator/policy.ts";
 import { type DominantShare, dominantShare, noticeOf } from "../facts/role.ts";
 import { holdsResources } from "../facts/task.ts";
+import { teamNumbersOf } from "../share/report.ts";
 import { increment } from "../state/counters.ts";
 import type { AgentRow } from "../state/rows.ts";
 import {
@@ -63,7 +64,7 @@ export function* rolesOverview(snapshot: Snapshot): Generator<undefined, readonl
   const { used, offered, reserved, frameworks, total } = sums;
   const known = new Map(snapshot.roles.map((row) => [row.name, row]));
   const names = new Set([...frameworks.keys(), ...reserved.keys(), ...known.keys()]);
-  for (const [name, { past }] of snapshot.fair?.shares ?? []) if (past) names.add(name);
+  for (const name of snapshot.fair?.shares.keys() ?? []) names.add(name);
   const overview: RoleOverview[] = [];
   for (const name of [...names].sort(compareText)) {
     if (!isRoleSeen(snapshot.sees, name)) continue;
@@ -117,9 +118,12 @@ function fairStanding(
   total: Quantities,
 ): Partial<rimrock.RoleStanding> {
   const share = fair?.shares.get(role);
-  if (!fair || !share) return {};
-  const { fairShare, past, reclaimsMs } = share;
+  const team = teamNumbersOf(share);
+  if (!fair || !share) return { team };
+  const { use, fairShare, past, reclaimsMs } = share;
   return {
+    team,
+    used_share: dominantShare(use, total).share,
     due: unitsOf(fairShare),
     due_share: Math.min(1, dominantShare(fairShare, total).share),
     ...(past && {

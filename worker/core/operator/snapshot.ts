@@ -13,7 +13,7 @@ import { isRegistered } from "../facts/agent.ts";
 import type { DominantShare } from "../facts/role.ts";
 import { holdingSeen } from "../facts/seen.ts";
 import { holdsResources } from "../facts/task.ts";
-import { type ShareReport, shareReportsOf } from "../share/report.ts";
+import { shareReportsOf, type TeamReport } from "../share/report.ts";
 import type { ColdView } from "../state/cold.ts";
 import type {
   AgentRow,
@@ -47,7 +47,7 @@ export interface Snapshot extends SnapshotRows {
   readonly sees?: Sight;
   /** Only the reads that list roles have these. */
   readonly fair?: {
-    readonly shares: ReadonlyMap<string, ShareReport & { readonly share: DominantShare }>;
+    readonly shares: ReadonlyMap<string, TeamReport & { readonly share: DominantShare }>;
     readonly nowMs: number;
   };
 }

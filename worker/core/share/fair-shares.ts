@@ -51,6 +51,9 @@ export interface Demand {
   readonly pastUse: { readonly size: number; get(key: string): PastUseRow | undefined };
 }
 
+/** `fairShare` is the amount of `kind` to divide. `isEffective`: past use changes the weights. */
+type Terms = { readonly kind: string; readonly fairShare: number; readonly isEffective: boolean };
+
 interface Child {
   readonly branch: Branch;
   readonly weight: number;
@@ -150,6 +153,14 @@ export class FairShares {
     return share;
   }
 
+  /** Divides a top-level role's effective share down to the last of the branches, for reports. */
+  below(branches: readonly Branch[], kind: string, topShare: number): number {
+    return branches.slice(1).reduce((fairShare, branch, at) => {
+      const terms = { kind, fairShare, isEffective: true };
+      return this.#divide(branches[at] ?? this.root, terms).get(branch) ?? 0;
+    }, topShare);
+  }
+
   #grow(role: string): readonly Branch[] {
     let parent = this.root;
     return partsOf(role).map((part) => {
@@ -161,15 +172,19 @@ export class FairShares {
     });
   }
 
-  #divide(
-    parent: Branch,
-    { kind, fairShare, isEffective }: { kind: string; fairShare: number; isEffective: boolean },
-  ): ReadonlyMap<Branch, number> {
+  #divide(parent: Branch, terms: Terms): ReadonlyMap<Branch, number> {
+    const { kind, fairShare, isEffective } = terms;
     const key = `${parent.path} ${kind} ${fairShare} ${isEffective}`;
     const known = this.#divisions.get(key);
     if (known) return known;
+    const parts = divideAboveFloors(this.childrenOf(parent, terms), fairShare);
+    this.#divisions.set(key, parts);
+    return parts;
+  }
+
+  childrenOf(parent: Branch, { kind, fairShare, isEffective }: Terms): readonly Child[] {
     const { roles, pastUse } = this.#demand;
-    const children = Array.from(parent.children.values(), (branch) => {
+    return Array.from(parent.children.values(), (branch) => {
       const { weight = 1, quota } = roles.get(branch.path) ?? {};
       const past =
         isEffective && pastUse.get(pastUseKey(kind === "gpus" ? kind : "all", branch.path));
@@ -178,13 +193,13 @@ export class FairShares {
       const floor = parent === this.root ? 0 : Math.min(demand, quantityOf(branch.lasting, kind));
       return { branch, demand, floor, weight: weight * (past ? past.weightFactor : 1) };
     });
-    const parts = divideAboveFloors(children, fairShare);
-    this.#divisions.set(key, parts);
-    return parts;
   }
 }
 
-function divideAboveFloors(children: readonly Child[], fairShare: number): Map<Branch, number> {
+export function divideAboveFloors(
+  children: readonly Child[],
+  fairShare: number,
+): Map<Branch, number> {
   if (children.reduce((sum, { floor }) => sum + floor, 0) > fairShare)
     return divide(
       children.map((it) => ({ ...it, demand: it.floor })),

@@ -3,11 +3,10 @@
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import { type Exposition, gauge } from "../../api/metrics/exposition.ts";
 import { resourceUnit, USUAL_RESOURCES } from "../../api/metrics/translation.ts";
-import { claimStandings, waitingOf } from "../../core/claim/standing.ts";
-import { mostOf } from "../../core/facts/claim.ts";
+import { claimStandings } from "../../core/claim/standing.ts";
 import { CLAIM_STATUSES, heldBy } from "../../core/records/claim.ts";
+import { unservedOf } from "../../core/share/report.ts";
 import type { MasterState } from "../../core/state/state.ts";
-import { keyOf } from "../../core/state/tables.ts";
 import { eachInSteps } from "../../std/each-in-steps.ts";
 import type { Reading } from "../reads.ts";
 
@@ -20,12 +19,12 @@ const oldest = gauge(
 );
 
 /** By role. Runs are left out, because their framework knows the exact number. */
-export function waitingByRole({ tables }: MasterState): readonly (readonly [string, number])[] {
+export function waitingByRole(state: MasterState): readonly (readonly [string, number])[] {
+  const { tables } = state;
   return tables.claim.rows().flatMap((claim) => {
     if (builtInOfPrincipal(tables.framework.get(claim.frameworkId)?.principal) === "runs")
       return [];
-    const unclaimed = mostOf(claim) - claim.count;
-    return [[claim.role, waitingOf(claim, tables.plan.get(keyOf.claim(claim))) + unclaimed]];
+    return [[claim.role, unservedOf(state, claim)]];
   });
 }
 

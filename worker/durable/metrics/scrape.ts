@@ -8,6 +8,7 @@ import { isOff } from "../../core/facts/parked.ts";
 import { TaskTally } from "../../core/metrics/frameworks.ts";
 import { RoleSums } from "../../core/metrics/roles.ts";
 import { stateSeenBy } from "../../core/operator/sight.ts";
+import { shareReportsOf } from "../../core/share/report.ts";
 import type { AgentRow } from "../../core/state/rows.ts";
 import type { Visitor } from "../../ports/built-in.ts";
 import { eachInSteps } from "../../std/each-in-steps.ts";
@@ -94,6 +95,7 @@ function* addMasterSeries(into: Exposition, reading: QueryContext): Generator<un
   yield* addClusterSeries(into, reading, tally);
   yield* addClaimSeries(into, reading);
   yield* sums.addUp();
-  yield* addResourceSeries(into, sums, reading.followers.series.levels.unavailable.rates());
+  const outOfService = reading.followers.series.levels.unavailable.rates();
+  yield* addResourceSeries(into, sums, outOfService, shareReportsOf(state, reading.nowMs));
   yield* addFrameworkSeries(into, frameworks, { sums, tally });
 }

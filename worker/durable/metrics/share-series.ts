@@ -9,6 +9,7 @@ import { frameworkInfo } from "../../core/facts/framework.ts";
 import type { TaskTally } from "../../core/metrics/frameworks.ts";
 import { ScalarSums } from "../../core/metrics/gauges.ts";
 import { dominantShare, largest, ROOT, type RoleSums } from "../../core/metrics/roles.ts";
+import { TEAM_KINDS, type TeamReport } from "../../core/share/report.ts";
 import type { FrameworkRow } from "../../core/state/rows.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { SPARE_NAME } from "../../resources/spare.ts";
@@ -40,6 +41,11 @@ const roleOffered = gauge("role_resource_offered", "Resources in outstanding off
 const consumed = gauge("role_quota_consumed", "Resources that count against the role's quota.");
 const guarantee = gauge("role_quota_guarantee", "Resources guaranteed to the role by its quota.");
 const limit = gauge("role_quota_limit", "The role's quota limit for each resource.");
+const teamNumbers = [
+  ["use", gauge("team_uses", "What the team's tasks are allocated, and what is reserved for it.")],
+  ["fairShare", gauge("team_fair_share", "The team's part of the machines that it may use.")],
+  ["waitsFor", gauge("team_waits_for", "What the team's waiting work needs.")],
+] as const;
 const frameworkShare = gauge(
   "framework_dominant_share_ratio",
   "Combined dominant share (largest fraction of any one resource) of frameworks with this name.",
@@ -59,6 +65,7 @@ export function* addResourceSeries(
   into: Exposition,
   sums: RoleSums,
   outOfService: Rates,
+  reports: ReadonlyMap<string, TeamReport>,
 ): Generator<undefined, void> {
   const roles = sums.roles();
   const root = defined(roles.get(ROOT), "every caller sees the root");
@@ -93,6 +100,10 @@ export function* addResourceSeries(
     into.add(roleShare, dominantShare(amounts, sums.total), { role });
     add(roleAllocated, (kind) => amounts.held.shown(kind) - amounts.offered.shown(kind), { role });
     add(roleOffered, (kind) => amounts.offered.shown(kind), { role });
+    for (const [number, family] of teamNumbers) {
+      const own = reports.get(role)?.[number];
+      add(family, (it) => (TEAM_KINDS.includes(it) ? (own?.[it] ?? 0) : undefined), { team: role });
+    }
     if (quota === undefined) continue;
     add(consumed, (kind) => amounts.consumed.of(kind), { role });
     add(guarantee, listedIn(quota.guarantees), { role });

@@ -550,6 +550,7 @@ export interface RoleStanding {
   readonly reclaims_seconds?: number;
   readonly due_share?: number;
   readonly team?: TeamNumbers;
+  readonly used_share?: number;
 }
 
 /** `rimrock.operator.TeamNumbers` */

@@ -1,9 +1,11 @@
 /**
  * `sshare`: roles as accounts, with their people. Usage is the past use if there is a half-life,
- * and the present use otherwise. `RawUsage` is in CPUs, where Slurm has CPU seconds.
+ * and the present use otherwise. `RawUsage` is the allocated CPU seconds of `rimrock usage`.
  */
 
 import { userInfo } from "node:os";
+import type { UsageGroup } from "../../../../worker/protocol/records/usage.ts";
+import { USAGE_PAGE_MAX } from "../../../../worker/protocol/records/usage-report.ts";
 import type { RunPerson } from "../../../../worker/protocol/runs.ts";
 import type * as master from "../../../../worker/protocol/v1/master.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
@@ -22,7 +24,7 @@ interface Entry {
   readonly weight?: number;
   readonly shares?: number;
   readonly usage?: number;
-  readonly cpus?: number;
+  readonly cpuSeconds?: number | undefined;
 }
 
 const decimal = (value: number | undefined): string =>
@@ -34,7 +36,7 @@ const FIELDS = fieldsOf<Entry>(
     ...{ User: ({ name }: Entry) => name, Cluster: CLUSTER_NAME },
     RawShares: ({ weight }: Entry) => `${weight ?? ""}`,
     "NormShares@11": ({ shares }: Entry) => decimal(shares),
-    "RawUsage@11": ({ cpus }: Entry) => (cpus === undefined ? "" : `${Math.round(cpus)}`),
+    "RawUsage@11": ({ cpuSeconds }: Entry) => cpuSeconds?.toFixed(0) ?? "",
     "NormUsage@11 EffectvUsage@13": ({ usage }: Entry) => decimal(usage),
     // The formula of Slurm's classic algorithm: 0.5 for one who has used exactly their share.
     FairShare: ({ usage = NaN, shares = NaN }: Entry) => decimal(2 ** (-usage / shares)),
@@ -66,9 +68,12 @@ export const sshare: Tool = {
     // Snakemake accepts only the accounts that this lists for the user, unless it lists none.
     if (given.has("Users") && own.length === 0 && !given.has("all"))
       return printEntries(context, line, format, []);
-    const [{ get_roles }, { people }] = await Promise.all([
+    const [{ get_roles }, { people }, { usage }] = await Promise.all([
       operator.ask({ type: "GET_ROLES" }).catch(orIfRefused({ get_roles: undefined })),
       operator.runs.people().catch(orIfRefused({ people: [] })),
+      operator.records
+        .usage({ by: ["role", "user"], limit: USAGE_PAGE_MAX })
+        .catch(orIfRefused({ usage: undefined })),
     ]);
     const roles = get_roles?.roles ?? [];
     const users = items("users") ?? (given.has("all") ? undefined : [username]);
@@ -79,11 +84,14 @@ export const sshare: Tool = {
     const rows = [...accounts]
       .filter((account) => items("accounts")?.includes(account) ?? true)
       .flatMap((account) => {
-        const members = userEntries(people.filter(({ role }) => role === account));
+        const members = userEntries(
+          people.filter(({ role }) => role === account),
+          usage,
+        );
         if (own.includes(account) && !members.some(({ name }) => name === username))
           members.push({ account, name: username });
         const shown = members.filter(({ name }) => users?.includes(name) ?? true);
-        return given.has("Users") ? shown : [accountEntry(account, roles, people), ...shown];
+        return given.has("Users") ? shown : [accountEntry(account, roles, usage), ...shown];
       });
     return printEntries(context, line, format, rows);
   },
@@ -97,30 +105,37 @@ function orIfRefused<T>(empty: T): (error: unknown) => T {
   };
 }
 
-const usageOf = ({ pastUse, use }: RunPerson): number => pastUse ?? use;
+/** Undefined: the caller may not read the usage. */
+type Usage = readonly UsageGroup[] | undefined;
 
-function accountEntry(
-  account: string,
-  roles: readonly Role[],
-  people: readonly RunPerson[],
-): Entry {
+function cpuSecondsOf(usage: Usage, counts: (group: UsageGroup) => boolean): number | undefined {
+  return usage?.filter(counts).reduce((sum, { allocated }) => sum + (allocated.cpus ?? 0), 0);
+}
+
+function accountEntry(account: string, roles: readonly Role[], usage: Usage): Entry {
   const { weight = 1, rimrock } = roles.find(({ name }) => name === account) ?? {};
-  const own = people.filter(({ role }) => `${role}/`.startsWith(`${account}/`));
   return {
     ...{ account, name: "", weight, shares: rimrock?.due_share },
-    usage: rimrock && (rimrock.past_share ?? rimrock.share * weight),
-    cpus: own.reduce((sum, person) => sum + usageOf(person), 0),
+    // An older master lacks `used_share`.
+    usage: rimrock && (rimrock.past_share ?? rimrock.used_share ?? rimrock.share * weight),
+    cpuSeconds: cpuSecondsOf(usage, ({ role }) => `${role}/`.startsWith(`${account}/`)),
   };
 }
 
-function userEntries(people: readonly RunPerson[]): Entry[] {
-  const whole = people.reduce((sum, person) => sum + usageOf(person), 0);
-  return people.map((person) => ({
-    account: person.role,
-    name: person.user ?? person.owner ?? "-",
-    weight: 1,
-    shares: 1 / people.length,
-    usage: whole && usageOf(person) / whole,
-    cpus: usageOf(person),
-  }));
+function userEntries(people: readonly RunPerson[], usage: Usage): Entry[] {
+  const partOf = ({ pastUse, use }: RunPerson, among: readonly RunPerson[]): number | undefined => {
+    const whole = among.reduce((sum, it) => sum + (it.pastUse ?? it.use), 0);
+    return whole > 0 ? (pastUse ?? use) / whole : undefined;
+  };
+  return people.map((person) => {
+    const { role, owner } = person;
+    // Usage is recorded by owner, so the Unix users of one owner divide it by their use.
+    const peers = people.filter((it) => it.owner === owner);
+    const seconds = cpuSecondsOf(usage, (it) => it.role === role && it.user === (owner ?? it.user));
+    return {
+      ...{ account: role, name: person.user ?? owner ?? "-", weight: 1, shares: 1 / people.length },
+      usage: partOf(person, people) ?? 0,
+      cpuSeconds: seconds && seconds * (partOf(person, peers) ?? 1 / peers.length),
+    };
+  });
 }

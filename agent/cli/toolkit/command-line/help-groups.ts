@@ -15,6 +15,9 @@ export const FIRST_COMMANDS: readonly (readonly [usage: string, purpose: string]
   ["ui", "Open the web UI"],
 ];
 
+/** The overview leaves this group out, so that a newcomer need not learn its words. */
+export const MESOS_GROUP = "Mesos' names and frameworks";
+
 /** Title → nouns. Every noun is in exactly one group. */
 export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
   "Deploy and run": [
@@ -32,13 +35,14 @@ export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
   Troubleshoot: ["describe", "why", "logs", "exec", "cp", "port-forward", "task", "files"],
   Monitor: ["status", "top", "ui", "events", "history", "usage", "cost", "hook"],
   "Manage machines": ["agent", "fleet", "maintenance"],
-  "Share resources": ["framework", "role", "quota", "weight", "policy", "claim", "what-if"],
+  "Share resources": ["team", "policy", "what-if"],
   "Control access": [
     ...["login", "logout", "whoami", "context", "proxy"],
     ...["token", "acl", "issuer", "isolation", "audit"],
   ],
   "Manage clusters": ["start", "demo", "cluster", "database"],
   Other: ["completion", "version", "help"],
+  [MESOS_GROUP]: ["framework", "role", "quota", "weight", "claim"],
 };
 
 /** Introduces the help of each noun that has only subcommands. */
@@ -58,10 +62,11 @@ export const NOUN_MEANINGS: Readonly<Record<string, string>> = {
   fleet: "A fleet is a set of equal machines that start when work waits, and stop when idle.",
   maintenance: "A maintenance schedule announces downtime, so that work can leave a machine first.",
   framework: "A framework is a scheduler: it is offered free resources and starts tasks on them.",
-  role: "A role is a team or purpose that resources are allocated to, with a weight and a quota.",
+  team: "Teams share the cluster. Each has a fair share, and may have a guarantee and limits.",
+  role: 'A role is what Mesos calls a team. "rimrock team" has all of its settings in one place.',
   quota: "A quota guarantees resources to a role, limits the role's resources, or both.",
   weight: "A role's weight sets its fair share of the cluster, relative to other roles.",
-  policy: "The allocation policy decides which role or framework is offered free resources first.",
+  policy: "The allocation policy decides which team gets free resources first.",
   claim: "A claim is a request for resources that are not free yet. Claims wait in one queue.",
   context: "A context is a saved login: a cluster's URL and your credentials for it.",
   token: "A token authenticates a user, a framework or a machine to the cluster.",

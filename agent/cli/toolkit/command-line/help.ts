@@ -4,14 +4,21 @@ import { formatExactBytes } from "../../../../worker/std/bytes.ts";
 import { formatDuration } from "../../../../worker/std/duration.ts";
 import { spellingsOf } from "../../../options/arguments.ts";
 import type { Command, Flag, Flags } from "../command.ts";
-import { FIRST_COMMANDS, firstWord, groupCommands, NOUN_MEANINGS } from "./help-groups.ts";
+import {
+  FIRST_COMMANDS,
+  firstWord,
+  groupCommands,
+  MESOS_GROUP,
+  NOUN_MEANINGS,
+} from "./help-groups.ts";
 import { GLOBAL_FLAGS } from "./parse.ts";
 
 const COLUMNS = 100;
 
-/** One screen: the first commands to try, and every noun. */
+/** One screen: the first commands to try, and every noun but Mesos' own. */
 export function overview(commands: readonly Command[]): string {
-  const groups = groupCommands(commands).map((group): Row => {
+  const shown = groupCommands(commands).filter(({ title }) => title !== MESOS_GROUP);
+  const groups = shown.map((group): Row => {
     const nouns = new Set(group.commands.map(({ name }) => firstWord(name)));
     return [group.title, [...nouns].join(", ")];
   });
@@ -19,10 +26,10 @@ export function overview(commands: readonly Command[]): string {
     ["rimrock runs services, scheduled jobs and one-off commands on a cluster of your machines."],
     ["Usage: rimrock COMMAND [flags]"],
     ["Get started:", ...tableLines(FIRST_COMMANDS)],
-    ["All commands, by purpose:", ...tableLines(groups)],
+    ["Commands, by purpose:", ...tableLines(groups)],
     [
       'Run "rimrock help COMMAND" for subcommands, flags and examples, as in "rimrock help service".',
-      'Run "rimrock help --all" to list every subcommand and the global flags.',
+      'Run "rimrock help --all" to list every subcommand, those for Mesos, and the global flags.',
     ],
   );
 }

@@ -4,6 +4,7 @@ import { isStrictlyBelow } from "../../../../resources/roles.ts";
 import { DEFAULT_ROLE_SETTINGS } from "../../../allocator/policy.ts";
 import { frameworkInfo } from "../../../facts/framework.ts";
 import { dominantShare } from "../../../facts/role.ts";
+import { shareReportsOf, type TeamReport, teamNumbersOf } from "../../../share/report.ts";
 import type { RoleRow } from "../../../state/rows.ts";
 import type { MasterState } from "../../../state/state.ts";
 import type { Picture, Pictures, Sums } from "./books.ts";
@@ -12,44 +13,40 @@ import type { Trial } from "./question.ts";
 /** Rows per answer; further clients show only in their roles' sums. */
 const ROWS_MOST = 200;
 
-interface RoleSettings {
-  readonly weight: number;
-  readonly quota: RoleRow["quota"];
+/** What the books do not follow. */
+interface Standings {
+  readonly settings: ReadonlyMap<string, RoleRow>;
+  readonly reports: ReadonlyMap<string, TeamReport>;
 }
 
 /** Each role includes the roles below it. */
-export function compareRoles(
-  state: MasterState,
-  {
-    trial,
-    pictures: { before, after },
-    settingsBefore,
-  }: {
-    readonly trial: Trial;
-    readonly pictures: Pictures;
-    readonly settingsBefore: ReadonlyMap<string, RoleSettings>;
-  },
-): readonly rimrock.WhatIfRole[] {
+export function compareRoles({
+  trial,
+  pictures: { before, after },
+  standings,
+}: {
+  readonly trial: Trial;
+  readonly pictures: Pictures;
+  readonly standings: { readonly before: Standings; readonly after: Standings };
+}): readonly rimrock.WhatIfRole[] {
   const named = [...trial.quotas, ...trial.weights, ...trial.priorities, ...trial.tasks];
   const isNamed = new Set(named.flatMap(({ role }) => role ?? []));
   const roles = new Set(isNamed);
   for (const { clients } of [before, after]) for (const { role } of clients) roles.add(role);
-  const settingsAfter = settingsOf(state);
+  for (const role of standings.after.reports.keys()) roles.add(role);
   const rows = [...roles].sort().map((role) => ({
     role,
-    before: roleHoldings(before, role, settingsBefore.get(role)),
-    after: roleHoldings(after, role, settingsAfter.get(role)),
+    before: roleHoldings(before, role, standings.before),
+    after: roleHoldings(after, role, standings.after),
   }));
   return rows
     .filter((row) => isNamed.has(row.role) || differ(row.before, row.after))
     .slice(0, ROWS_MOST);
 }
 
-export function settingsOf({ tables }: MasterState): ReadonlyMap<string, RoleSettings> {
-  const weightOf = ({ weight }: RoleRow): number => weight ?? DEFAULT_ROLE_SETTINGS.weight;
-  return new Map(
-    [...tables.role.values()].map((row) => [row.name, { weight: weightOf(row), quota: row.quota }]),
-  );
+export function standingsOf(state: MasterState, nowMs: number): Standings {
+  const settings = new Map(state.tables.role.rows().map((row) => [row.name, row]));
+  return { settings, reports: shareReportsOf(state, nowMs) };
 }
 
 export function compareClients(
@@ -90,8 +87,9 @@ export function compareClients(
 function roleHoldings(
   { total, clients }: Picture,
   role: string,
-  settings: RoleSettings | undefined,
+  standings: Standings,
 ): rimrock.WhatIfHoldings {
+  const settings = standings.settings.get(role);
   const used: Sums = new Map();
   const offered: Sums = new Map();
   for (const client of clients) {
@@ -108,7 +106,8 @@ function roleHoldings(
     })
     .filter(([, lacking]) => lacking > 0);
   const weight = settings?.weight ?? DEFAULT_ROLE_SETTINGS.weight;
-  return { ...holdings({ used, offered }, total, weight), unmet: Object.fromEntries(unmet) };
+  const team = teamNumbersOf(standings.reports.get(role));
+  return { ...holdings({ used, offered }, total, weight), unmet: Object.fromEntries(unmet), team };
 }
 
 function holdings(

@@ -16,7 +16,7 @@ import type { Steps } from "../names.ts";
 import type { Explained } from "../why/finding.ts";
 import { isClientSeen, mayAskAbout, namesSeenBy } from "../why/hidden.ts";
 import { Books } from "./books.ts";
-import { compareClients, compareRoles, settingsOf } from "./compare.ts";
+import { compareClients, compareRoles, standingsOf } from "./compare.ts";
 import { forecast } from "./forecast.ts";
 import { claimedFacts, placeClaim } from "./place-claims.ts";
 import { type Placed, placeTasks } from "./place-tasks.ts";
@@ -128,7 +128,7 @@ function tried(
   // Offers that are already due must not count as a result of the change.
   let isComplete = course.settle();
   const before = course.books.picture();
-  const settingsBefore = settingsOf(state);
+  const standing = standingsOf(state, nowMs);
   const tasksLost = tasksOn(state, trial);
   course.forgetCounts();
   for (const input of trialInputs(trial)) {
@@ -151,9 +151,10 @@ function tried(
     isComplete = course.settle() && isComplete;
   }
   const pictures = { before, after: course.books.picture() };
+  const standings = { before: standing, after: standingsOf(state, nowMs) };
   return ok({
     policy: state.tables.cluster.get("cluster")?.policy ?? "",
-    roles: compareRoles(state, { trial, pictures, settingsBefore }).filter(({ role }) =>
+    roles: compareRoles({ trial, pictures, standings }).filter(({ role }) =>
       mayAskAbout(seen, role),
     ),
     frameworks: compareClients(state, pictures, course).filter(
