@@ -291,6 +291,10 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 210568, bug: "a large claim lost contests to tasks that a smaller one then reclaimed" },
     { seed: 214026, bug: "a claim preempted while a contest offered its client enough room" },
     { seed: 214913, bug: "a job preempted for quota that was kept for a service's next instance" },
+    {
+      seed: 215344,
+      bug: "a person reclaimed the room that a colleague's larger task had collected",
+    },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },

@@ -1,7 +1,12 @@
 /** Facts about a claim, whose `count` the master may have changed (`request/size.ts`). */
 
 import { add } from "../../resources/algebra.ts";
-import { addQuantities, quantitiesOf, scaleQuantities } from "../../resources/quantities.ts";
+import {
+  addQuantities,
+  containsQuantities,
+  quantitiesOf,
+  scaleQuantities,
+} from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import type { ClaimRow, HoldRow, Preemption } from "../state/claim-rows.ts";
 import type { Client, TaskRow } from "../state/rows.ts";
@@ -87,11 +92,23 @@ export function collectedBeside(state: MasterState, key: string): Quantities {
     const { catchUp } = tables.plan.get(otherKey) ?? {};
     const isCatchingUp =
       other.frameworkId === claim.frameworkId
-        ? catchUp?.leader === personOf(claim)
+        ? catchUp?.leader === personOf(claim) || isLargerAndEarlier(other, claim)
         : catchUp !== undefined && plan?.isRepeat && !ahead.has(clientKey(claim));
     return isCatchingUp ? index.holdsOfClaim(otherKey).filter(hasBegun) : [];
   });
   return quantitiesOf(holds.flatMap((it) => state.allocation.counted(it).resources));
+}
+
+/**
+ * Whether `other` is a colleague's larger claim, whose turn comes first. Its plan's `leader` is not
+ * enough, because that lapses once the collected room gives `other` the right to reclaim too.
+ */
+function isLargerAndEarlier(other: ClaimRow, claim: ClaimRow): boolean {
+  return (
+    personOf(other) !== personOf(claim) &&
+    other.position < claim.position &&
+    !containsQuantities(claim.resources, other.resources)
+  );
 }
 
 /** What the planner holds for these roles or is offering them, except for this claim. */
