@@ -295,6 +295,10 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 215344,
       bug: "a person reclaimed the room that a colleague's larger task had collected",
     },
+    {
+      seed: 215671,
+      bug: "a service that may not run as its user evicted spare work at each retry",
+    },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },

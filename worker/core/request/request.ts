@@ -7,7 +7,7 @@ import type { FrameworkId } from "../../protocol/ids.ts";
 import type * as sharing from "../../protocol/rimrock/sharing.ts";
 import { authorInRole } from "../facts/authors.ts";
 import { askedOf } from "../facts/claim.ts";
-import { strictIsolation } from "../facts/isolation.ts";
+import { strictIsolation, userRefusal } from "../facts/isolation.ts";
 import type { BudgetRow, ClaimRow } from "../state/claim-rows.ts";
 import { countFor } from "../state/counters.ts";
 import type { FrameworkRow } from "../state/rows.ts";
@@ -54,7 +54,7 @@ export function request(
  */
 function permitted(
   { state, authors = [] }: Turn,
-  { roles }: FrameworkRow,
+  { roles, principal }: FrameworkRow,
   requests: sharing.Requests,
 ): sharing.Requests {
   const rightsOf = ({ role }: sharing.Claim, at: number): Identity | undefined => {
@@ -62,7 +62,12 @@ function permitted(
     const rights = author && authorInRole(state, author, role);
     return rights?.ok ? rights.value : undefined;
   };
-  const claims = requests.claims?.filter(rightsOf);
+  const claims = requests.claims?.filter((claim, at) => {
+    const rights = rightsOf(claim, at);
+    if (rights === undefined || !claim.user) return rights !== undefined;
+    const caller = { ...rights, value: rights.value ?? principal };
+    return userRefusal(state.tables, caller, claim.user) === undefined;
+  });
   const every_agent = requests.every_agent?.filter((claim, at) => {
     const rights = rightsOf(claim, (requests.claims?.length ?? 0) + at);
     return rights !== undefined && mayPassQueue(state, rights);
