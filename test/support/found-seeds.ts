@@ -34,6 +34,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 34858,
       bug: "a short queue of short tasks never claimed, although far below its share",
     },
+    { seed: 35022, bug: "a gang that lagged behind a smaller sibling took another team's room" },
   ],
   "test/core/what-if-history.slow.test.ts": [
     { seed: 163262452, bug: "a what-if changed the next offer of the random policy" },

@@ -4,9 +4,12 @@
  */
 
 import { containsQuantities, quantitiesOf, scaleQuantities } from "../../resources/quantities.ts";
+import type { Quantities } from "../../resources/resource.ts";
+import { prng } from "../../std/prng.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import type { Shift } from "../allocator/use-order.ts";
 import { unitOf } from "../facts/claim.ts";
+import { dominantShare } from "../facts/role.ts";
 import type { RecentUse } from "../state/claim-agenda.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
@@ -76,7 +79,7 @@ export function recentShifts(state: MasterState): readonly Shift[] {
     const ranMs = endMs - (task.launchedMs ?? endMs);
     if (claim === undefined || ranMs <= 0) continue;
     // A gang that lags within its team is not above its share, and its team would lose the room.
-    if (claim.together && state.tables.plan.get(keyOf.claim(claim))?.catchUp?.leader) continue;
+    if (claim.together && replacesLeader(state, claim)) continue;
     const part = Math.min(PART_MAX, ranMs / (ranMs + Math.max(0, positionedMs - endMs)));
     shifts.push({
       client: claim,
@@ -84,6 +87,21 @@ export function recentShifts(state: MasterState): readonly Shift[] {
     });
   }
   return shifts;
+}
+
+/** A gang that is larger than all work of its team's leading client needs other teams' room. */
+function replacesLeader(state: MasterState, claim: ClaimRow): boolean {
+  const { allocation, tables } = state;
+  const leader = tables.plan.get(keyOf.claim(claim))?.catchUp?.leader;
+  if (leader === undefined) return false;
+  const order = allocationOf(state).useOrder();
+  const client = order.read({ random: prng(0), tied: [], ties: "LOST" }, (clients) =>
+    [...clients].find((it) => clientKey(it) === leader),
+  );
+  const shareOf = (use: Quantities): number => dominantShare(use, allocation.total).share;
+  const size = scaleQuantities(claim.resources, unitOf(claim));
+  // The leader may be a colleague, whose tasks are those of the claim's own client.
+  return client === undefined || shareOf(order.useOf(client)) >= shareOf(size);
 }
 
 /**
