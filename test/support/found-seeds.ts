@@ -35,6 +35,8 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       bug: "a short queue of short tasks never claimed, although far below its share",
     },
     { seed: 35022, bug: "a gang that lagged behind a smaller sibling took another team's room" },
+    { seed: 35151, bug: "one framework won all of a large task's room, and others paid for it" },
+    { seed: 35355, bug: "the same, when a job won the room" },
   ],
   "test/core/what-if-history.slow.test.ts": [
     { seed: 163262452, bug: "a what-if changed the next offer of the random policy" },

@@ -21,6 +21,7 @@ import type { AgentRow, Client, OfferRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, clientKey } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
+import { partFor } from "./contest-part.ts";
 import { gpuClaimants, isGpuFirst } from "./gpus.ts";
 import { Fitter, holdsInOrder } from "./openings.ts";
 import type { Outbox } from "./outbox.ts";
@@ -209,8 +210,12 @@ function askNext(
       continue;
     }
     for (const hold of holds) tables.hold.put({ ...hold, resources: NO_RESOURCES });
-    const contest = { likelyUse: likelyUse(agent, resources) };
-    outbox.offer(client, agent, resources, { contest });
+    const loser = entrants.find(({ hold }) => hold && hold === holds[0])?.claim;
+    const part = loser ? partFor(state, client, loser, resources) : resources;
+    const isAllowed =
+      part === resources || !applyRules({ ...candidate, skipsBrakes: true }, part).rejectedBy;
+    const offered = isAllowed ? part : resources;
+    outbox.offer(client, agent, offered, { contest: { likelyUse: likelyUse(agent, offered) } });
     noteAsked(turn, agent.id, client);
     claims.roomChanged(agent.id);
     return true;

@@ -1,0 +1,75 @@
+/**
+ * Limits what one client wins of the room that a large task has left. If it took all of it, the
+ * task's successor would pass it at once, and collect that much from clients that got nothing.
+ */
+
+import {
+  containsQuantities,
+  quantitiesOf,
+  quantityOf,
+  scaleQuantities,
+} from "../../resources/quantities.ts";
+import type { Quantities, Resources } from "../../resources/resource.ts";
+import { prng } from "../../std/prng.ts";
+import { unitOf } from "../facts/claim.ts";
+import { holdsResources } from "../facts/task.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
+import type { Client } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { clientKey, keyOf } from "../state/tables.ts";
+import { orderFor } from "./gpus.ts";
+import { ORDER_WORK, timesOf } from "./precedence.ts";
+import { recentShifts } from "./recent-use.ts";
+
+const KINDS = ["cpus", "mem"];
+
+/** The room for the tasks with which the client reaches the claim's share, or else all of it. */
+export function partFor(
+  state: MasterState,
+  client: Client,
+  claim: ClaimRow,
+  room: Resources,
+): Resources {
+  const { claims, tables } = state;
+  if (claims.recentUse.get(clientKey(claim))?.successor !== keyOf.claim(claim)) return room;
+  // A client that has declined may be waiting for a larger gap.
+  if (claims.contestAnswers.get(clientKey(client))?.type !== "USED") return room;
+  const size = onlySizeOf(state, client);
+  if (size === undefined) return room;
+  // Reserved and spare parts are not interchangeable with the rest.
+  const isSingle = (kind: string): boolean => room.filter(({ name }) => name === kind).length === 1;
+  if (!KINDS.every((kind) => isSingle(kind) && quantityOf(size, kind) > 0)) return room;
+  const [order, recent, all] = [orderFor(state, claim), recentShifts(state), quantitiesOf(room)];
+  const isAheadWith = (count: number): boolean => {
+    claims.work -= ORDER_WORK * tables.framework.size;
+    const shifts = [...recent, { client, thousandths: scaleQuantities(size, count) }];
+    const keys = order.read({ random: prng(0), tied: [claim], ties: "LOST", shifts }, (clients) =>
+      Array.from(clients, clientKey),
+    );
+    return keys.indexOf(clientKey(client)) < keys.indexOf(clientKey(claim));
+  };
+  const fits = (count: number): boolean => containsQuantities(all, scaleQuantities(size, count));
+  if (!fits(2) || !isAheadWith(0)) return room;
+  let count = 1;
+  while (fits(count + 1) && isAheadWith(count)) count += Math.ceil(count / 4);
+  if (!fits(count + 1)) return room;
+  return room.map((it) =>
+    it.kind === "SCALAR" && KINDS.includes(it.name)
+      ? { ...it, thousandths: count * quantityOf(size, it.name) }
+      : it,
+  );
+}
+
+/** Undefined unless the client runs tasks of one size, and claims nothing larger. */
+function onlySizeOf({ claims, index }: MasterState, client: Client): Quantities | undefined {
+  const isOwn = ({ role }: Client): boolean => role === client.role;
+  const tasks = index.tasksOfFramework(client.frameworkId).filter(isOwn).filter(holdsResources);
+  claims.work -= tasks.length >> 2;
+  const [size, ...others] = tasks.map(({ resources }) => quantitiesOf(resources));
+  if (size === undefined || tasks.some(({ terms }) => terms?.unit !== undefined)) return undefined;
+  const claimed = index.claimsOfFramework(client.frameworkId).filter(isOwn);
+  const isUniform =
+    others.every((it) => containsQuantities(it, size) && containsQuantities(size, it)) &&
+    claimed.every((it) => containsQuantities(size, timesOf(it, unitOf(it))));
+  return isUniform ? size : undefined;
+}
