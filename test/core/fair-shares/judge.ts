@@ -35,6 +35,9 @@ export interface Verdict {
  * team can keep the role above its share, and then the first task may take an hour to start. If it
  * does so with smaller tasks, more for the role would have to come from other roles' shares.
  *
+ * For a team that is not below its share, the placements include those in which each team keeps to
+ * its own agents. Such a placement lasts, even if it leaves one agent's CPUs without memory.
+ *
  * Room is idle while a gang collects it, half of a gang on average. All teams bear that loss.
  */
 export function judge(scenario: Scenario, used: readonly number[]) {
@@ -44,6 +47,7 @@ export function judge(scenario: Scenario, used: readonly number[]) {
   const shares = fill(scenario, [total], 1 / SLICES, random);
   const trials = Array.from({ length: TRIALS }, () => fill(scenario, agents, 1, random));
   const afterPauses = fillDuringPauses(scenario, random);
+  const apart = Array.from({ length: TRIALS }, () => fill(scenario, agents, 1, random, "APART"));
   const shareOf = (counts: readonly number[], isCounted: (team: Team) => boolean): number => {
     const counted = counts.map((count, at) => (isCounted(teams[at]) ? count : 0));
     return dominantShare(useOf(teams, counted), total);
@@ -57,7 +61,12 @@ export function judge(scenario: Scenario, used: readonly number[]) {
   );
   const verdicts = teams.map((team, at): Verdict => {
     const [got, share] = [used[at], shares[at]];
-    const whole = Math.min(...[...trials, ...afterPauses].map((counts) => counts[at]));
+    const fillings = [
+      ...trials,
+      ...afterPauses,
+      ...(isBelowShare(scenario, used, at) ? [] : apart),
+    ];
+    const whole = Math.min(...fillings.map((counts) => counts[at]));
     const isRelated = (other: Team): boolean => topOf(other) === topOf(team);
     const isSmaller = ({ cpus, mem }: Team): boolean => cpus < team.cpus || mem < team.mem;
     const isRoleFull =
@@ -74,6 +83,27 @@ export function judge(scenario: Scenario, used: readonly number[]) {
     return { team, got, share, whole, needed, isFair: got >= needed && !starves };
   });
   return { verdicts, utilization: utilizationOf(used), possibleUtilization: possible };
+}
+
+/** Whether the team, even with 10% more use, would go before another that wants more. */
+function isBelowShare(scenario: Scenario, used: readonly number[], at: number): boolean {
+  const { agents, teams, weights = {} } = scenario;
+  const nodes = nodesOf(teams);
+  const shareOf = (node: string): number => {
+    const below = used.map((count, it) => (nodes[it].includes(node) ? count : 0));
+    return dominantShare(useOf(teams, below), sum(agents)) / (weights[node] ?? 1);
+  };
+  return teams.some(({ demand = Infinity }, other) => {
+    if (other === at || used[other] >= LAUNCHED * demand) return false;
+    const depth = nodes[at].findIndex((node, level) => node !== nodes[other][level]);
+    return 1.1 * shareOf(nodes[at][depth]) < shareOf(nodes[other][depth]);
+  });
+}
+
+/** For each team, its ancestors in the role tree and then itself. */
+function nodesOf(teams: readonly Team[]): string[][] {
+  const paths = teams.map(({ role }, at) => [...role.split("/"), `#${at}`]);
+  return paths.map((path) => path.map((_, depth) => path.slice(0, depth + 1).join("/")));
 }
 
 /**
@@ -106,18 +136,24 @@ function fillDuringPauses(scenario: Scenario, random: Prng): number[][] {
 }
 
 /** Returns each team's tasks. `step` is the fraction of a task that is placed at a time. */
-function fill(scenario: Scenario, agents: readonly Size[], step: number, random: Prng): number[] {
+function fill(
+  scenario: Scenario,
+  agents: readonly Size[],
+  step: number,
+  random: Prng,
+  placement?: "APART",
+): number[] {
   const { teams, weights = {} } = scenario;
   const total = sum(agents);
   const counts = teams.map(() => 0);
-  const paths = teams.map(({ role }, at) => [...role.split("/"), `#${at}`]);
-  const nodes = paths.map((path) => path.map((_, depth) => path.slice(0, depth + 1).join("/")));
+  const nodes = nodesOf(teams);
   const shareOf = (node: string): number => {
     const below = counts.map((count, at) => (nodes[at].includes(node) ? count : 0));
     return dominantShare(useOf(teams, below), total) / (weights[node] ?? 1);
   };
   const order = random.below(3);
-  let free = agents;
+  let free = agents.map((agent, id) => ({ ...agent, id }));
+  const homes = new Map<number, number>();
   const wanting = new Set(teams.keys());
   // Nothing is preempted here, so tasks without an end stay when other teams arrive later. They
   // also stay if a framework has launched several on one offer.
@@ -137,6 +173,11 @@ function fill(scenario: Scenario, agents: readonly Size[], step: number, random:
     const [at] = chosen;
     const { cpus, mem, members = 1, demand = Number.POSITIVE_INFINITY } = teams[at];
     const left = place(free, { cpus: cpus * step, mem: mem * step }, members, (fitting) => {
+      if (placement === "APART") {
+        const home = fitting.find(({ id }) => id === homes.get(at)) ?? random.shuffle(fitting)[0];
+        homes.set(at, home.id);
+        return home;
+      }
       const byCpus = random.shuffle(fitting).sort((a, b) => a.cpus - b.cpus);
       // Packed, spread or anywhere.
       return byCpus[[0, byCpus.length - 1, random.below(byCpus.length)][order]];
@@ -148,11 +189,11 @@ function fill(scenario: Scenario, agents: readonly Size[], step: number, random:
 }
 
 /** What is free after `count` tasks have been placed; undefined unless all fit. */
-function place(
-  free: readonly Size[],
+function place<Agent extends Size>(
+  free: readonly Agent[],
   task: Size,
   count: number,
-  choose: (fitting: Size[]) => Size,
+  choose: (fitting: Agent[]) => Agent,
 ) {
   const left = free.map((agent) => ({ ...agent }));
   for (let placed = 0; placed < count; placed++) {
