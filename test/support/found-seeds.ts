@@ -334,4 +334,17 @@ export interface OpenSeed extends FoundSeed {
 }
 
 /** Seeds whose bugs are not fixed yet. Their tests fail once they pass, or fail differently. */
-export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {};
+export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {
+  "test/simulator/mixed/mixed.slow.test.ts": [
+    {
+      seed: 216267,
+      bug: "a run does not preempt a job with a lower priority",
+      failures: ["UNSERVED: run0 has not preempted job2 (priority) in the 105 s before 1980 s"],
+    },
+    {
+      seed: 216568,
+      bug: "a service does not preempt a job with a lower priority",
+      failures: ["UNSERVED: service9 has not preempted job3 (priority) in the 105 s before 660 s"],
+    },
+  ],
+};
