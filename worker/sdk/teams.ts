@@ -4,13 +4,14 @@ import { NOTICE_SECONDS_MAX } from "../protocol/limits.ts";
 import type { ListedClaim } from "../protocol/records/claims.ts";
 import type { Amounts } from "../protocol/records/records.ts";
 import type { RunPerson } from "../protocol/runs.ts";
+import type * as master from "../protocol/v1/master.ts";
 import type * as mesos from "../protocol/v1/mesos.ts";
 import { checkRole } from "../resources/roles.ts";
 import { formatResource, lastOf } from "../std/readable.ts";
+import type { Allocation } from "./cluster.ts";
 import { SchedulerError } from "./error.ts";
 import type { CallOptions } from "./master-client.ts";
-import { fail, failOption, reasonOf } from "./operation.ts";
-import type { Operator } from "./operator.ts";
+import type { Runs } from "./runs.ts";
 import {
   type TeamAmounts,
   type TeamNumbers,
@@ -85,6 +86,14 @@ const ROWS = [
 type Part = (typeof PARTS)[number];
 type SetOptions = CallOptions & { readonly force?: boolean | undefined };
 
+/** The part of `Operator` that this file needs. Importing that class would form a cycle. */
+interface Operator {
+  readonly runs: Runs;
+  readonly allocation: Allocation;
+  ask(call: master.Call, options: CallOptions): Promise<master.Response>;
+  change(call: master.Call, options: CallOptions): Promise<void>;
+}
+
 /** `operator.teams`: what each team uses and waits for, its fair share, and its settings. */
 export class Teams {
   readonly #operator: Operator;
@@ -143,9 +152,10 @@ export class Teams {
       }
     } catch (error) {
       for (const part of done)
-        await this.#send(name, part, before, { force: true }).catch(() =>
-          fail(`team ${name} was changed only in part: ${reasonOf(error)}`),
-        );
+        await this.#send(name, part, before, { force: true }).catch((cause) => {
+          const message = `team ${name} was changed only in part: ${String(error)}`;
+          throw new SchedulerError("REFUSED", message, { cause });
+        });
       throw error;
     }
     return plan;
@@ -162,12 +172,12 @@ export class Teams {
     const before = (known ?? teamOf({ name, weight: 1 })).settings;
     const settings = changed(before, asked);
     const problem = problemOf(name, settings);
-    if (problem) failOption(problem);
+    if (problem) reject(problem);
     const parent = teams.find(
       (it) => name.startsWith(`${it.name}/`) && it.settings.noticeSeconds !== null,
     );
     if (parent && asked.noticeSeconds === null)
-      failOption(`team ${name} is preemptible because ${parent.name} is; change that team`);
+      reject(`team ${name} is preemptible because ${parent.name} is; change that team`);
     const changes = ROWS.filter(([, ...keys]) => differs(keys, before, settings)).map(
       ([setting]) => {
         const text = teamSettingRows[setting];
@@ -201,7 +211,7 @@ export class Teams {
       return { fairShares: fairShares.filter((it) => !isSame(it.before, it.after)), warnings: [] };
     } catch (error) {
       if (!SchedulerError.is(error) || !/^TRIAL_/.test(error.serverCode ?? "")) throw error;
-      return unknown(reasonOf(error));
+      return unknown(error.serverMessage ?? error.message);
     }
   }
 
@@ -240,9 +250,13 @@ export function teamOf({ name, weight, rimrock: it }: mesos.Role): Team {
   return { name, ...(it?.team ? teamNumbers(it.team) : older), settings };
 }
 
+function reject(message: string): never {
+  throw new SchedulerError("INVALID_CALL", message);
+}
+
 function checkName(name: string): void {
   const problem = checkRole(name);
-  if (problem) failOption(`the team name "${name}" ${problem}`);
+  if (problem) reject(`the team name "${name}" ${problem}`);
 }
 
 function changed(before: TeamSettings, changes: TeamChanges): TeamSettings {

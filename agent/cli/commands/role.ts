@@ -37,10 +37,12 @@ const roleList = defineList({
   summary: "List roles with their weights, priorities, quotas and resources",
   description: `A role is what Mesos calls a team. "rimrock team list --help" explains USES, FAIR SHARE and
 WAITS FOR. PAST USE is the role's average part of the cluster, if the policy has a half-life.
-PREEMPTIBLE is the notice that its tasks get before they are preempted. -o wide adds what is
-allocated or offered to it, with spare CPUs. --json breaks that down by framework, and has
-"share": the role's largest fraction of any one resource, divided by its weight. Under the drf
-(dominant resource fairness) policy, the role with the smallest gets free resources first.`,
+PREEMPTIBLE is the notice that its tasks get before they are preempted.
+
+-o wide adds the CPUs and memory that are allocated or offered to it, and WEIGHTED SHARE: its
+largest fraction of any one resource, divided by its weight. Under the drf (dominant resource
+fairness) policy, the role with the smallest gets free resources first. --json also breaks the
+resources down by framework.`,
   examples: ["rimrock role list", "rimrock role list --json"],
   run: async (_values, context) => {
     const { get_roles } = await context.operator.ask({ type: "GET_ROLES" });
@@ -62,6 +64,7 @@ allocated or offered to it, with spare CPUs. --json breaks that down by framewor
           notice === undefined ? "-" : formatSpan(notice * 1_000),
       },
       wide: {
+        "WEIGHTED SHARE": ({ share }) => (share === undefined ? "-" : percentText(share)),
         CPUS: ({ resources }) => cpusText(resources),
         "MEM MB": ({ resources }) => String(scalarIn(resources, "mem")),
       },

@@ -39,8 +39,8 @@ const list = defineList({
   USES        what its tasks are allocated and what is reserved for it, without spare CPUs
   FAIR SHARE  its part, by weight, of the machines that it may use, up to its limit; a team
               with no waiting work leaves what it does not use to the others
-  WAITS FOR   what its work needs that has waited for a few seconds, counting about 1,000
-              instances of each size at most
+  WAITS FOR   what its waiting work needs; work counts once it has waited for a few seconds,
+              up to about 1,000 instances of each size, and within the limit per person
 
 -o wide adds the other settings.`,
   examples: ["rimrock team list", "rimrock team list -o wide"],
@@ -96,7 +96,10 @@ const show = defineCommand({
 
 function warnIfOlder(context: CommandContext, teams: readonly TeamNumbers[]): void {
   if (teams.some(({ waitsFor }) => waitsFor === null))
-    warn(context, "the control plane is too old to report what teams wait for; upgrade it");
+    warn(
+      context,
+      "the control plane is too old to report what teams wait for, or to leave closed fleets out of fair shares; upgrade it",
+    );
 }
 
 const amounts = { kind: "texts", placeholder: "KIND=AMOUNT" } as const;

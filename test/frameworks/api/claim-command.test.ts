@@ -98,7 +98,7 @@ test("status reports a claim that has waited long, and one that can never fit", 
 
 test("what-if says when a claim would start, and leaves the queue as it was", async () => {
   const { cluster, submit, rimrock, eventTypes } = await busyCluster();
-  expect(await rimrock("what-if --claim 2xcpus:1@lab")).toContain("in role lab would start now");
+  expect(await rimrock("what-if --claim 2xcpus:1@lab")).toContain("in team lab would start now");
   expect(await rimrock("what-if --claim 3xcpus:1@lab --per-agent 1")).toMatch(
     /could never start\n.* room for only 2 of its 3 instances/,
   );

@@ -2,7 +2,7 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { shortId } from "../../../worker/protocol/ids.ts";
 import { FIRST_LINE_MAX, firstLine } from "../../../worker/std/first-line.ts";
-import { roleShareText, roleTree } from "../../../worker/ui/text/roles.ts";
+import { percentOf } from "../../../worker/std/readable.ts";
 import { runFramework } from "../../core/fair-shares/offers-framework.ts";
 import { app, openShell, WITH_VOLUME } from "./shell.ts";
 
@@ -248,7 +248,7 @@ test("work of the same team is named by its kind", async () => {
 });
 
 test.each(["drf", "drf --half-life 10min"])(
-  "the CLI, the UI and the reasons give one share under %s, with spare CPUs",
+  "the CLI and the reasons give one weighted share under %s, with spare CPUs",
   async (policy) => {
     const { cluster, rimrock, get, submit, check } = await open();
     await rimrock(`policy set ${policy}`);
@@ -259,11 +259,13 @@ test.each(["drf", "drf --half-life 10min"])(
     await submit("run", { role: "ml", cpus: 2 });
     const id = await submit("run");
     await cluster.advance(120_000);
-    const nodes = roleTree((await get("/roles")).roles);
-    const texts = ["ml", "shop"].map((role) => roleShareText(nodes.find((it) => it.name === role)));
-    const [ml, shop] = texts.map(Number.parseFloat);
-    if (policy === "drf") expect(texts).toEqual(["18.8% of cpus (3 spare)", "100% of cpus"]);
-    for (const text of texts) expect(await rimrock("role list")).toContain(text);
+    const { roles } = await get("/roles");
+    const [ml, shop] = ["ml", "shop"].map((role) =>
+      percentOf(roles.find(({ name }) => name === role).rimrock.share),
+    );
+    if (policy === "drf") expect([ml, shop]).toEqual([18.8, 100]);
+    for (const share of [ml, shop])
+      expect(await rimrock("role list -o wide")).toContain(` ${share}% `);
     await check("run", id, new RegExp(`team ml goes first \\(share ${ml} % against ${shop} %\\)`));
     expect(await rimrock("why role ml")).toContain(`(role ml: ${ml} %`);
   },

@@ -16,7 +16,7 @@ test("spare CPUs are shown apart from allocated ones", async () => {
   await cluster.advance(360_000);
   expect(await rimrock("status")).toMatch(/cpus +4 of 4 allocated/);
   expect(await rimrock("agent list")).toContain("4 (4)");
-  expect(await rimrock("role list")).toMatch(/batch .* 75% of cpus \(3 spare\) +3 spare/);
+  expect(await rimrock("role list -o wide")).toMatch(/batch .* 75% +3 spare/);
   expect(await rimrock("framework list")).toMatch(/batch +3 spare/);
   expect(await rimrock("ps")).toMatch(/x-1 +TASK_RUNNING +1 spare/);
   expect(await rimrock("usage")).toMatch(/SPARE CPUS-H.*batch +0 +\S+ +0\.3/s);

@@ -38,7 +38,7 @@ test("policy set replaces all settings, and refuses wrong ones", async () => {
   const { start } = await openShell();
   const run = (line: string) => start(line).end();
   const set = await run("policy set drf --reclaim-after 150s --half-life 24h");
-  expect(set.err).toContain("no role is preemptible yet");
+  expect(set.err).toContain("no team is preemptible yet");
   expect((await run("policy show")).out).toMatch(
     /^drf --reclaim-after 150secs --half-life 1days\n/,
   );

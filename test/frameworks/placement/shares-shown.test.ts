@@ -1,4 +1,4 @@
-/** Commands and metrics show each team's and person's due, use and past use. */
+/** Commands and metrics show each team's and person's fair share, use and past use. */
 import { expect, test } from "vitest";
 import { openShell } from "../api/shell.ts";
 import { machines, teams } from "./teams.ts";
@@ -13,14 +13,14 @@ async function twoTeams(...setUp: string[]) {
   return { ...all, why };
 }
 
-test("role list, role people and why show due, use and past use", async () => {
+test("role list, role people and why show the fair share, use and past use", async () => {
   const { cluster } = await twoTeams("policy set drf --half-life 90s", "quota per-person a cpus=9");
   const roles = await cluster.cli("role list");
-  expect(roles).toMatch(/^a .* 8 +\d+ +cpus=2\.\d+ +(49|50)(\.\d)?% .*each person: cpus=9/m);
-  expect(roles).toMatch(/^b .* 0 +0 +cpus=5\.\d+ +0% /m);
+  expect(roles).toMatch(/^a .* 8 cpus.* 2\.\d+ cpus.* (49|50)(\.\d)?% .*each person: cpus=9/m);
+  expect(roles).toMatch(/^b .* - +5\.\d+ cpus.* 5 cpus.* 0% /m);
   expect(await cluster.cli("role people a")).toMatch(/^a +\S+ +ann +8 +8 +[34][.\d]* +12 +cpus=9/m);
   expect(await cluster.cli("why role a")).toMatch(
-    /role a uses 8 cpus.*; due 2\.\d+ cpus.*past use/,
+    /a uses 8 cpus.*; fair share 2\.\d+ cpus.*past use/,
   );
 });
 
@@ -33,11 +33,11 @@ test("why suggests reclaiming once work has waited for tasks that do not end", a
   expect(await why()).toContain("--reclaim-after 2min --half-life 1hrs");
   await cluster.cli("policy set drf --reclaim-after 5min --min-run-time 1h");
   await cluster.advance("5s");
-  expect(await why()).toContain("only from preemptible roles");
+  expect(await why()).toContain("only from preemptible teams");
   await cluster.cli("role preemptible a=10s");
   await cluster.advance("60s");
   expect(await why()).toContain("may reclaim that in 4 min");
-  expect(await cluster.cli("role list")).toContain("cpus=4 (reclaims in 4 min)");
+  expect(await cluster.cli("role list")).toMatch(/ 4 cpus, 64 GB mem \(reclaims in 4 min\)/);
   await cluster.advance("5min");
   expect(await why()).toContain("no task in its way may be preempted yet");
 });
@@ -58,10 +58,19 @@ test("the metric and sshare count the waiting tasks and the people of each role"
   expect(text).toContain('rimrock_tasks_waiting{role="prod"} 2\n');
   const fields = "Account,User,NormShares,RawUsage,EffectvUsage";
   const { out } = await start(`slurm exec -- sshare -a -nP -A lab -o ${fields}`).end();
-  expect(out.split("\n")).toEqual([
-    "lab||0.500000|8|1.000000",
-    "lab|ann|0.500000|6|0.750000",
-    "lab|bo|0.500000|2|0.250000",
-    "",
+  const { total } = await operator.records.usage({ role: "lab" });
+  const rows = out
+    .trim()
+    .split("\n")
+    .map((line) => line.split("|"));
+  expect(rows.map((row) => row.toSpliced(3, 1).join("|"))).toEqual([
+    "lab||0.500000|1.000000",
+    "lab|ann|0.500000|0.750000",
+    "lab|bo|0.500000|0.250000",
   ]);
+  // RawUsage is in CPU seconds: 8 CPUs have been allocated for more than 20 s.
+  const [lab, ann, bo] = rows.map((row) => Number(row[3]));
+  expect(lab).toBeGreaterThan(8 * 20);
+  expect(lab).toBeLessThanOrEqual(total.allocated.cpus + 1);
+  expect(Math.abs(ann + bo - lab)).toBeLessThanOrEqual(1);
 });

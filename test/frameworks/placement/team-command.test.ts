@@ -1,5 +1,6 @@
 /** `rimrock team` shows and changes a team's settings. */
 import { expect, test } from "vitest";
+import { runInProcess } from "../../../agent/testing/command-line.ts";
 import { machines, teams } from "./teams.ts";
 
 const DEFAULTS = {
@@ -15,7 +16,7 @@ async function twoTeams() {
   await all.cluster.advance("30s");
   const { operator } = all.cluster;
   const settings = async (name = "a") => (await operator.teams.get(name)).settings;
-  return { cli: (line: string) => all.cluster.cli(line), operator, settings };
+  return { cli: (line: string) => all.cluster.cli(line), cluster: all.cluster, settings };
 }
 
 test("one command sets everything, keeps what it does not name, and clears each", async () => {
@@ -91,4 +92,26 @@ test("a team's page has its people and waiting work, and a wrong name lists the 
   expect(page).toMatch(/ann +uses 12 cpus.* 8 waiting/);
   expect(page).toMatch(/next in the queue\n +run /);
   await expect(cli("team show z")).rejects.toThrow(/team z has no work or settings; teams: .*a, b/);
+});
+
+test("against a master of 0.3.0, the commands work and say what they lack", async () => {
+  const { cluster } = await twoTeams();
+  const { master, transport, ...timing } = cluster.connection;
+  const older = {
+    async send(request: Request, signal: AbortSignal) {
+      request.headers.set("Accept", "application/json");
+      const response = await transport.send(request, signal);
+      const text = await response.text();
+      const known = (key: string, value: unknown) => (key === "team" ? undefined : value);
+      return new Response(text ? JSON.stringify(JSON.parse(text), known) : null, response);
+    },
+  };
+  const run = (line: string) =>
+    cluster.wait(runInProcess(line.split(" "), { master, transport: older, timing, input: "" }));
+  const list = await run("team list");
+  expect(list.stdout).toMatch(/^a +1 +12 cpus, 384 MB mem +6 cpus, 96 GB mem +unknown$/m);
+  expect(list.stderr).toContain("too old to report what teams wait for");
+  const set = await run("team set b --weight 2");
+  expect(set.stdout).toBe("Change team b:\n  weight  1 → 2\nChanged team b.\n");
+  expect(set.stderr).toContain("fair shares are unknown: the control plane is too old");
 });

@@ -4,6 +4,7 @@ import { flagLines } from "../../../agent/cli/toolkit/command-line/help.ts";
 import {
   firstWord,
   HELP_GROUPS,
+  MESOS_GROUP,
   NOUN_MEANINGS,
 } from "../../../agent/cli/toolkit/command-line/help-groups.ts";
 import { parseCommandLine } from "../../../agent/cli/toolkit/command-line/parse.ts";
@@ -29,11 +30,15 @@ test("the overview fits one screen, however it is asked for", async () => {
   expect(await printed("--help")).toBe(text);
 });
 
-test("every command is reachable from the overview, through the help of its noun", async () => {
+test("the overview has none of Mesos' words", async () => {
+  expect(await printed("help")).not.toMatch(/\b(role|claim|principal|due|marathon|framework)/i);
+});
+
+test("the overview lists every noun but Mesos' own, and each noun's help its commands", async () => {
   const [, groups = ""] = (await printed("help")).split("by purpose:");
   const listed = groups.split("\n\n")[0]?.split(/[\s,]+/);
   for (const noun of nouns) {
-    expect(listed).toContain(noun);
+    expect(listed.includes(noun), noun).toBe(!HELP_GROUPS[MESOS_GROUP].includes(noun));
     const text = await printed("help", noun);
     expect(await printed(noun, "--help")).toBe(text);
     for (const name of names.filter((it) => firstWord(it) === noun))

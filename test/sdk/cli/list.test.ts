@@ -251,13 +251,13 @@ const ROLES: master.Response = {
   },
 };
 
-test("role list shows shares, priorities and quotas, and dashes of a master that says none", async () => {
+test("role list shows priorities and quotas, and what an older master does not report", async () => {
   const cli = asked({ GET_ROLES: ROLES });
-  expect(await cli.run("role", "list")).toBe(0);
+  expect(await cli.run("role", "list", "-o", "wide")).toBe(0);
   const rows = cli.out.split("\n").map((line) => line.trim().split(/ {2,}/));
-  expect(rows.slice(1, 3)).toEqual([
-    ["eng", "2", "5", "1", "37.5% of cpus", "3", "0", "-", "cpus=4 mem=64", "-"],
-    ["old", "1", "0", "0", "-", "0", "0", "-", "-", "-"],
+  expect(rows.slice(1, 3).map((row) => row.join("|"))).toEqual([
+    "eng|2|5|1|-|unknown|unknown|-|cpus=4 mem=64|-|37.5%|3|0",
+    "old|1|0|0|-|unknown|unknown|-|-|-|-|0|0",
   ]);
 });
 
@@ -269,5 +269,5 @@ test("role list --json has what each framework has of a role", async () => {
   expect(eng.framework_shares).toEqual([
     { framework_id: "F1", share: 0.75, dominant: "cpus", allocated: {}, offered: {}, offers: 1 },
   ]);
-  expect(old).toEqual({ name: "old", weight: 1, frameworks: [], resources: {} });
+  expect(old).toMatchObject({ name: "old", weight: 1, frameworks: [], resources: {} });
 });

@@ -313,8 +313,8 @@ test("quota list, weight list and role list are tables, and JSON with --json", a
     "eng   -           cpus=8 mem=64",
     "ROLE  WEIGHT",
     "eng   2",
-    "ROLE  WEIGHT  PRIORITY  FRAMEWORKS  SHARE  CPUS  MEM MB  GUARANTEED  LIMIT  PREEMPTIBLE",
-    "eng   2       0         1           -      0     0       -           -      -",
+    "ROLE  WEIGHT  PRIORITY  FRAMEWORKS  USES  FAIR SHARE  WAITS FOR  GUARANTEED  LIMIT  PREEMPTIBLE",
+    "eng   2       0         1           -     unknown     unknown    -           -      -",
     "",
   ]);
   cli.out = "";

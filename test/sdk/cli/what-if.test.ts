@@ -17,7 +17,7 @@ test("tasks that would run, and where; the rest with the reasons", async () => {
   const line = ["--agents", "1@a1", "--tasks", "6xcpus:1;mem:128@ops"];
   expect(await asked.cli.run("what-if", ...line)).toBe(0);
   expect(printed(asked)).toMatchInlineSnapshot(`
-    "4 of 6 tasks (cpus:1;mem:128 each) would run in role ops
+    "4 of 6 tasks (cpus:1;mem:128 each) would run in team ops
       4 on what-if-1 (S2)
       2 more would run if other schedulers leave the free resources that they are now offered unused
     1 agent  LOWER_SHARE  Offered to framework 'f2' (f2, role 'batch') just now, because its share plus its open offers was lower by 33.33 % (0 % vs. 33.33 %).
@@ -32,15 +32,15 @@ test("tasks that would run, and where; the rest with the reasons", async () => {
 
     2 resource offers would be sent to frameworks, 0 withdrawn
 
-    ROLE   ALLOCATED           OFFERED                           SHARE            UNMET GUARANTEE
-    batch  -                   cpus:3;mem:896 → cpus:3;mem:1408  43.8 % → 45.8 %  -
-    ops    - → cpus:4;mem:512  -                                 0 % → 33.3 %     -
-    web    cpus:1;mem:128      cpus:4;mem:1024                   62.5 % → 41.7 %  -
+    TEAM   USES                    FAIR SHARE              WAITS FOR  OFFERED                           UNMET GUARANTEE
+    batch  -                       -                       -          cpus:3;mem:896 → cpus:3;mem:1408  -
+    ops    - → 4 cpus, 512 MB mem  - → 4 cpus, 512 MB mem  -          -                                 -
+    web    1 cpu, 128 MB mem       1 cpu, 128 MB mem       -          cpus:4;mem:1024                   -
 
-    FRAMEWORK        ROLE   ALLOCATED           OFFERED                           SHARE
-    f1               web    cpus:1;mem:128      cpus:4;mem:1024                   62.5 % → 41.7 %
-    f2               batch  -                   cpus:3;mem:896 → cpus:3;mem:1408  43.8 % → 45.8 %
-    what-if-1 (new)  ops    - → cpus:4;mem:512  -                                 0 % → 33.3 %
+    FRAMEWORK        TEAM   ALLOCATED           OFFERED
+    f1               web    cpus:1;mem:128      cpus:4;mem:1024
+    f2               batch  -                   cpus:3;mem:896 → cpus:3;mem:1408
+    what-if-1 (new)  ops    - → cpus:4;mem:512  -
 
     this is one possible outcome: the scheduler considers agents in random order
     "
@@ -53,13 +53,13 @@ test("a quota: what each role has now, and would have", async () => {
   expect(printed(asked)).toMatchInlineSnapshot(`
     "2 resource offers would be sent to frameworks, 1 withdrawn
 
-    ROLE   ALLOCATED       OFFERED                           SHARE            UNMET GUARANTEE
-    batch  -               cpus:3;mem:896 → cpus:6;mem:1792  43.8 % → 87.5 %  -
-    web    cpus:1;mem:128  cpus:4;mem:1024 → cpus:1;mem:128  62.5 % → 25 %    -
+    TEAM   USES               FAIR SHARE         WAITS FOR  OFFERED                           UNMET GUARANTEE
+    batch  -                  -                  -          cpus:3;mem:896 → cpus:6;mem:1792  -
+    web    1 cpu, 128 MB mem  1 cpu, 128 MB mem  -          cpus:4;mem:1024 → cpus:1;mem:128  -
 
-    FRAMEWORK  ROLE   ALLOCATED       OFFERED                           SHARE
-    f1         web    cpus:1;mem:128  cpus:4;mem:1024 → cpus:1;mem:128  62.5 % → 25 %
-    f2         batch  -               cpus:3;mem:896 → cpus:6;mem:1792  43.8 % → 87.5 %
+    FRAMEWORK  TEAM   ALLOCATED       OFFERED
+    f1         web    cpus:1;mem:128  cpus:4;mem:1024 → cpus:1;mem:128
+    f2         batch  -               cpus:3;mem:896 → cpus:6;mem:1792
 
     this is one possible outcome: the scheduler considers agents in random order
     "
@@ -139,13 +139,13 @@ function tasks(count: number, role?: string, framework?: string): unknown {
 
 test.each([
   ["what-if", "specify a change to simulate, such as --quota, --agents or --tasks"],
-  ["what-if --quota eng", "--quota must be ROLE=RESOURCES"],
-  ["what-if --limit eng=cpus", "--limit must be ROLE=RESOURCES"],
+  ["what-if --quota eng", "--quota must be TEAM=RESOURCES"],
+  ["what-if --limit eng=cpus", "--limit must be TEAM=RESOURCES"],
   ["what-if --limit eng=cpu:1", "did you mean cpus?"],
-  ["what-if --weight eng", "--weight must be ROLE=NUMBER"],
+  ["what-if --weight eng", "--weight must be TEAM=NUMBER"],
   ["what-if --agents 0@S1", "--agents must be N@AGENT"],
-  ["what-if --tasks 20@batch", "--tasks must be NxRESOURCES@ROLE"],
-  ["what-if --tasks 0xcpus:1@batch", "--tasks must be NxRESOURCES@ROLE"],
+  ["what-if --tasks 20@batch", "--tasks must be NxRESOURCES@TEAM"],
+  ["what-if --tasks 0xcpus:1@batch", "--tasks must be NxRESOURCES@TEAM"],
   ["what-if --gone S1 --framework f1", "--framework requires --tasks"],
 ])("%s is wrong usage", async (line, problem) => {
   const cli = new FakeCli();
