@@ -31,7 +31,7 @@ const SYNONYMS: ReadonlyMap<string, readonly string[]> = new Map([
   ["schedule", ["cron"]],
 ]);
 
-/** By its name and placeholder, the users' word for an option that was released with Mesos' word. */
+/** By name and placeholder, the plain word for an option that was released with Mesos' word. */
 const RENAMED: ReadonlyMap<string, string> = new Map([
   ["role TEAM", "team"],
   ["group PROJECT", "project"],

@@ -131,8 +131,8 @@ export function overShare(name: TotalName, growth: Growth): string | undefined {
   const who = holder === undefined ? "anonymous callers have" : `'${holder}' has`;
   return (
     `Limit reached for ${what}: ${who} ${shown(own)}, and ${shown(added)} more would exceed ` +
-    `the per-principal limit of ${shown(share)} (the cluster allows ${shown(total)} in total, and ` +
-    `other principals have ${shown(others)}). ${advice}`
+    `the per-user limit of ${shown(share)} (the cluster allows ${shown(total)} in total, and ` +
+    `other users have ${shown(others)}). ${advice}`
   );
 }
 

@@ -254,8 +254,8 @@ function barrierWords(
       };
     case "AGENT_NOT_FOR_ROLE":
       return {
-        text: "The agent's fleet does not allow the role, or is about to stop the machine.",
-        help: "Run 'rimrock fleet list', and add the role to the fleet's 'roles'.",
+        text: "The agent's fleet does not allow the team, or is about to stop the machine.",
+        help: "Run 'rimrock fleet list', and add the team to the fleet's 'roles'.",
       };
     case "AGENT_NOT_STRICT":
       return {
@@ -302,7 +302,7 @@ function lackWords(finding: Of<"TOO_SMALL" | "RESERVED" | "NOT_UNDERSTOOD" | "IN
       };
     case "RESERVED":
       return {
-        text: `The matching resources (${finding.amount}) are reserved for the role '${finding.role}'.`,
+        text: `The matching resources (${finding.amount}) are reserved for the team '${finding.role}'.`,
         help:
           `Use the role '${finding.role}' or one of its subroles, or remove the reservation ` +
           "(UNRESERVE).",
@@ -328,7 +328,7 @@ function lackWords(finding: Of<"TOO_SMALL" | "RESERVED" | "NOT_UNDERSTOOD" | "IN
 }
 
 function heldWords({ claim, holder, until_seconds: until, kept }: Of<"HELD_FOR_CLAIM">): Words {
-  const role = holder.role === HIDDEN_NAME ? "" : ` in the role '${holder.role}'`;
+  const role = holder.role === HIDDEN_NAME ? "" : ` in the team '${holder.role}'`;
   const name = claim === HIDDEN_NAME ? "other work" : claim;
   if (kept)
     return {
@@ -409,7 +409,7 @@ function quotaWords(finding: Of<"QUOTA_LIMIT" | "QUOTA_HEADROOM">): Words {
       const enough = number(consumed + wanted);
       return {
         text:
-          `Quota exceeded for the role '${role}': needs ${formatResource(kind, wanted)}, but ` +
+          `Quota exceeded for the team '${role}': needs ${formatResource(kind, wanted)}, but ` +
           `${formatAmount(kind, consumed)} of its limit of ${formatAmount(kind, limit)} is ` +
           "already allocated.",
         help:
@@ -421,7 +421,7 @@ function quotaWords(finding: Of<"QUOTA_LIMIT" | "QUOTA_HEADROOM">): Words {
     case "QUOTA_HEADROOM": {
       const { free, wanted, guaranteed } = finding;
       const owed = guaranteed
-        .map(({ role, lacking }) => `role '${role}' still needs ${formatAmount(kind, lacking)}`)
+        .map(({ role, lacking }) => `team '${role}' still needs ${formatAmount(kind, lacking)}`)
         .join(", ");
       const [first] = guaranteed;
       const kept = guaranteed.reduce((sum, { lacking }) => sum + lacking, 0);
@@ -482,6 +482,6 @@ function refusalWords(finding: Of<"REFUSED" | "BRAKED">, latest: number): Words 
 
 function client({ framework_name, framework_id, role, builtIn }: NamedClient): string {
   if (framework_id === HIDDEN_NAME) return "another framework";
-  if (builtIn !== undefined) return `${builtIn} in the role '${role}'`;
+  if (builtIn !== undefined) return `${builtIn} in the team '${role}'`;
   return `framework '${framework_name}' (${framework_id}, role '${role}')`;
 }

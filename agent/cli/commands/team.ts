@@ -2,6 +2,7 @@
 
 import { claimSize } from "../../../worker/protocol/records/claims.ts";
 import { isDecimal } from "../../../worker/resources/amount.ts";
+import { SchedulerError } from "../../../worker/sdk/error.ts";
 import type { TeamChanges, TeamPlan } from "../../../worker/sdk/teams.ts";
 import {
   type TeamNumbers,
@@ -14,7 +15,13 @@ import { firstLine } from "../../../worker/std/first-line.ts";
 import { formatAmounts } from "../../../worker/std/readable.ts";
 import { shellLine } from "../../../worker/std/shell-words.ts";
 import { confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
-import { type CommandContext, defineCommand, failUsage, oneOperand } from "../toolkit/command.ts";
+import {
+  type CommandContext,
+  defineCommand,
+  fail,
+  failUsage,
+  oneOperand,
+} from "../toolkit/command.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
 import {
@@ -72,7 +79,11 @@ const show = defineCommand({
   operands: { kind: "words", placeholder: "NAME" },
   examples: ["rimrock team show physics", "rimrock team show physics --json"],
   run: async (_values, context) => {
-    const team = await context.operator.teams.get(oneOperand(context, ONE_TEAM));
+    const team = await context.operator.teams.get(oneOperand(context, ONE_TEAM)).catch((error) => {
+      // The usual advice for NOT_FOUND is to check the cluster's URL.
+      if (SchedulerError.is(error, "NOT_FOUND") && !error.status) fail(error.message);
+      throw error;
+    });
     warnIfOlder(context, [team]);
     const facts = [
       ...Object.entries(teamNumberColumns).map(([label, text]) => [label, text(team)] as const),

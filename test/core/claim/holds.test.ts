@@ -65,7 +65,7 @@ test("freed room is held, explained by why, and delivered with ports despite a f
   expect(market.held("lab")).toBe("a1:2");
   expect(blockingTasks(market.host.state, market.standing("lab"))).toEqual(market.tasksOn("a1"));
   expect(market.offers("batch")).toEqual([]);
-  expect(market.say("why framework=batch")).toMatch(/held for \S+ in the role 'lab'/);
+  expect(market.say("why framework=batch")).toMatch(/held for \S+ in the team 'lab'/);
   market.finish(market.tasksOn("a1")[0]);
   expect(market.offers("lab")).toMatchObject([
     { delivery: { claimId: "c" }, resources: [{ thousandths: 4_000 }, { name: "ports" }] },

@@ -34,7 +34,7 @@ test("a failed task's resources are kept, count toward quota, and go to its clai
   market.say("tick 10min");
   expect([keptCpus(market), offeredCpus(market, "batch")]).toEqual([2, 0]);
   expect(consumptionOf(market.host.state, "web", { offers: "NOT_COUNTED" }).cpus).toBe(4_000);
-  expect(market.say("why framework=batch")).toMatch(/kept for c in the role 'web'/);
+  expect(market.say("why framework=batch")).toMatch(/kept for c in the team 'web'/);
   market.request("web", { keep, claims });
   expect(market.delivered("web")).toMatchObject([{ delivery: { claimId: "c", isKept: true } }]);
   market.launch(market.delivered("web")[0], [{ cpus: 2 }]);

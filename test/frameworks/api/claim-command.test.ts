@@ -68,7 +68,7 @@ test("a waiting run shows in the list, in why, in the metrics and in the events"
   expect(await rimrock(`describe run:${id}`)).toBe(shown);
   expect(await rimrock(`why ${id}`)).toContain(`run ${id} is pending`);
   expect(await rimrock("why task cpus:1")).toContain(
-    `The free resources are held for run ${id} in the role 'lab', which is expected to start within 10 min.`,
+    `The free resources are held for run ${id} in the team 'lab', which is expected to start within 10 min.`,
   );
   expect(await rimrock("why role lab")).toContain(`are held for run ${id}`);
   const { text } = await cluster.request("GET", "/metrics?shard=master");

@@ -62,7 +62,7 @@ test("a large job starts although small jobs keep filling each gap", async () =>
   await rimrock("job run large");
   const dueAt = now();
   await pass(6);
-  expect(await rimrock("job history large")).toContain("Holding resources on 1 agent");
+  expect(await rimrock("job history large")).toContain("It gets what becomes free on 1 agent");
   await pass(8);
   const [large] = launchesOf("large");
   expect(large.at - dueAt).toBeLessThanOrEqual(5 + 2.5 + 0.5);
@@ -84,7 +84,7 @@ test.each(["*", "other"])(
     expect(await claimed()).toEqual([]);
     await pass(2, stream);
     expect(await claimed()).toEqual([`run ${large} HOLDING`]);
-    expect(await why(large)).toContain("Holding resources on 1 agent");
+    expect(await why(large)).toContain("It gets what becomes free on 1 agent");
     expect(await why(small)).toMatch(/held for/);
     cluster.restartFramework("runs");
     await pass(6, stream);

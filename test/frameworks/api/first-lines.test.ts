@@ -85,7 +85,7 @@ const SITUATIONS: Record<string, [cause: RegExp, prepare: (scene: Scene) => Prom
     ({ submit }) => submit("service", { name: "web", cpus: 4, instances: 2 }).then(() => ({})),
   ],
   "a team with a smaller share": [
-    /The cluster is full; team ml goes first \(share 12\.5 % against 87\.5 %\)\./,
+    /The cluster is full; its team has its fair share of 4 cpus \(uses 7\), so team ml goes first\./,
     async ({ cluster, submit, fill }) => {
       await submit("run", { name: "own", instances: 7 });
       await fill({ instances: 20 });
@@ -266,7 +266,7 @@ test.each(["drf", "drf --half-life 10min"])(
     if (policy === "drf") expect([ml, shop]).toEqual([18.8, 100]);
     for (const share of [ml, shop])
       expect(await rimrock("role list -o wide")).toContain(` ${share}% `);
-    await check("run", id, new RegExp(`team ml goes first \\(share ${ml} % against ${shop} %\\)`));
+    await check("run", id, /fair share of 2\.\d+ cpus \(uses 8\), so team ml goes first/);
     expect(await rimrock("why role ml")).toContain(`(role ml: ${ml} %`);
   },
 );

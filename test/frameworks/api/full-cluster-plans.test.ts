@@ -64,7 +64,7 @@ async function crowded({
     return fewest;
   }
   async function follow(advice) {
-    const commands = [...advice.matchAll(/`rimrock (role [^`]+)`/g)];
+    const commands = [...advice.matchAll(/`rimrock (team set [^`]+)`/g)];
     expect(commands).not.toEqual([]);
     for (const [, line] of commands) await cluster.cli(line.replace("TEAM", "ml"));
   }

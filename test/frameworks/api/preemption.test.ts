@@ -61,7 +61,7 @@ test("batch borrows the whole cluster, and a service gets its half back in time"
     [...killed].map(({ info }) => info.task_id.value).sort(),
   );
   expect(describeEvent(events[0])).toMatch(
-    /on agent-\d was preempted for service \/web: role prod was below its quota guarantee$/,
+    /on agent-\d was preempted for service \/web: team prod was below its quota guarantee$/,
   );
   const usage = await cluster.request("GET", "/history/usage?role=batch&since=1h");
   // Four tasks ran throughout, and four until the end of their notice.
@@ -85,7 +85,7 @@ test("a preemption shows to the task's owner, without another tenant's claim", a
   expect(preemption).toMatchObject({ claim: { author: "bob" }, ground: "PRIORITY" });
   const [seen] = await preemptions(ann);
   expect(seen.preemption).toEqual({ ground: "PRIORITY" });
-  expect(describeEvent(seen)).toContain("for other work: its role has a higher priority");
+  expect(describeEvent(seen)).toContain("for other work: its team has a higher priority");
   expect(await preemptions(bob)).toEqual([]);
 });
 

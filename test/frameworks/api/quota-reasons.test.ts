@@ -32,7 +32,7 @@ test("a gang that a lent guarantee blocks is told how to borrow it, and then sta
   const reason =
     "Needs 16 cpus, but the team 'lab' may use only 12 of the cluster's 16: the quota guarantee " +
     "of the team 'prod' keeps back 4. Borrow what is lent by making the team preemptible " +
-    "(rimrock role preemptible lab=30s), lower the guarantee (see: rimrock team list), or add " +
+    "(rimrock team set lab --preemptible 30s), lower the guarantee (see: rimrock team list), or add " +
     "agents.";
   expect(await rimrock("what-if --claim 2xcpus:8@lab")).toContain(reason);
   const plan = () => cluster.request("POST", "/runs/plan", { ...WORK, gang: {} });

@@ -37,18 +37,16 @@ async function fullCluster({ secure = false, policy = "drf", instances = 100 } =
   return { cluster, rimrock, post, claimOf, finish, framework, big };
 }
 
-test("work behind a role with a smaller share shows both shares, and no start", async () => {
+test("work behind a role with a smaller share is told its fair share, and no start", async () => {
   const { rimrock, post, claimOf, finish, big } = await fullCluster();
   expect((await claimOf("big")).expected_start).toBeDefined();
   await post("/runs", { ...WORK, role: "small", instances: 100 });
   await finish(1);
-  const reason =
-    "Role 'small' goes first, because it has a smaller weighted share (12.5 % vs. 87.5 %).";
+  const reason = "its team has its fair share of 4 cpus (uses 7), so team small goes first.";
   const views = [`why ${big}`, `claim show ${big}`];
   for (const line of [...views, "what-if --claim 1xcpus:1@big"])
     expect(await rimrock(line), line).toContain(reason);
-  for (const line of ["claim list", "runs queue"])
-    expect(await rimrock(line)).toContain("team small goes first (share 12.5 % against 87.5 %).");
+  for (const line of ["claim list", "runs queue"]) expect(await rimrock(line)).toContain(reason);
   expect(await rimrock("claim list -o wide")).toContain("small (12.5 % vs. 87.5 %)");
   const claim = await claimOf("big");
   const shares = { share: 0.125, own_share: 0.875 };
@@ -77,7 +75,19 @@ test("a level role is not said to have the smaller share", async () => {
     share: 0.5,
     own_share: 0.5,
   });
-  expect(reason).toContain("once this work starts (now 50 % vs. 50 %)");
+  expect(reason).toContain("its team has its fair share of 4 cpus (uses 4), so it waits.");
+});
+
+test("two teams that each have their fair share do not wait for each other", async () => {
+  const { rimrock, post, finish } = await fullCluster();
+  await post("/runs", { ...WORK, role: "small", instances: 100 });
+  await finish(4);
+  for (let look = 0; look < 4; look++) {
+    await finish(1);
+    const list = await rimrock("runs list");
+    expect(list).toContain("its team has its fair share");
+    expect(list).not.toContain("goes first");
+  }
 });
 
 test("a framework on a full cluster is not blamed for declining what is left", async () => {
@@ -89,14 +99,12 @@ test("a framework on a full cluster is not blamed for declining what is left", a
   await finish(1);
   for (const line of ["why framework plain", "why agent S0 --role plain"]) {
     const text = await rimrock(line);
-    expect(text).toContain(
-      "Role 'lab' goes first, because it has a smaller weighted share (0 % vs. 25 %).",
-    );
+    expect(text).toContain("Team 'lab' goes first, because it uses less for its weight.");
     expect(text).not.toContain("declin");
   }
   await framework("late", { cpus: 1, mem: 64 });
   expect(await rimrock("why framework late")).toContain(
-    "Role 'lab' goes first, because it is the turn of its waiting work (weighted shares: 0 % vs. 0 %).",
+    "Team 'lab' goes first, because it is the turn of its waiting work.",
   );
 });
 
@@ -126,7 +134,7 @@ test("a guarantee is the reason only if the waiting work has none", async () => 
   await post("/runs", { ...WORK, role: "lab", instances: 100 });
   const { waits_for, reason } = await claimOf("big");
   expect(waits_for).toEqual({ cause: "GUARANTEE", role: "lab" });
-  expect(reason).toContain("Role 'lab' goes first, because its work is within a quota guarantee.");
+  expect(reason).toContain("Team 'lab' goes first, because its work is within a quota guarantee.");
   await rimrock("quota set bio --guarantee cpus=2");
   await post("/runs", { ...WORK, role: "bio", instances: 100 });
   expect((await claimOf("bio")).waits_for).toMatchObject({ cause: "TURN", role: "lab" });
@@ -140,7 +148,7 @@ test("a framework in the claim's own role is named", async () => {
   await cluster.advance(2_000);
   await finish(1);
   expect((await claimOf("big")).reason).toContain(
-    "Framework 'plain' of this team goes first, because it has a smaller weighted share (12.5 % vs. 87.5 %).",
+    "Framework 'plain' of this team goes first, because it uses less for its weight.",
   );
   expect(await rimrock("claim list -o wide")).toContain("plain (12.5 % vs. 87.5 %)");
 });

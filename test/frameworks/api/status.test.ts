@@ -27,7 +27,7 @@ test("why and events name services, not the framework or the task ID", async () 
   await deploy(app("shop/web", { cpus: 8 }));
   const { json } = await cluster.request("GET", "/why?resources=cpus:1");
   expect(json.groups).toMatchObject([
-    { text: expect.stringContaining("mostly of services in the role '*'") },
+    { text: expect.stringContaining("mostly of services in the team '*'") },
   ]);
   expect(Object.keys(json.groups[0].holder)).toEqual(["framework_id", "framework_name", "role"]);
   const { out } = await rimrock("events --since 1h");

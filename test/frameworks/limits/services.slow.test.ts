@@ -28,7 +28,7 @@ test.each([
   expect(await greedy(method, path, apps)).toMatchObject({
     status: 409,
     text: expect.stringContaining(
-      "Limit reached for service instances: 'greedy' has 0, and 600,000 more would exceed the per-principal limit of 20,000",
+      "Limit reached for service instances: 'greedy' has 0, and 600,000 more would exceed the per-user limit of 20,000",
     ),
   });
   expect([state().services.size, state().groups.get("/")?.version]).toEqual([1, version]);

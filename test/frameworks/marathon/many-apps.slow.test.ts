@@ -10,7 +10,7 @@ test("10,000 apps use up a principal's share, and their list shows one moment", 
   const extra = await cluster.request("PUT", "/v2/apps/extra", idle);
   expect([extra.status, extra.json.message]).toEqual([
     409,
-    expect.stringContaining("per-principal limit of 10,000"),
+    expect.stringContaining("per-user limit of 10,000"),
   ]);
 
   const unread = await cluster.fetch("/v2/apps?embed=apps.tasks");

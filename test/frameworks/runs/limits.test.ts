@@ -10,7 +10,7 @@ test("live runs are bounded, and the runs that ended first are forgotten", async
   const ids: string[] = [];
   while (ids.length < (2 * shareOf("runTasks")) / ENDED_MAX.tasks)
     ids.push((await api.create(large)).id);
-  await expect(api.create(large)).rejects.toThrow("per-principal limit of 20,000");
+  await expect(api.create(large)).rejects.toThrow("per-user limit of 20,000");
   for (const id of ids.toReversed()) await api.kill(id);
   const page = await api.list({ limit: 1 });
   expect(page).toMatchObject({ count: 2, runs: [{ id: ids[1] }] });

@@ -204,7 +204,7 @@ test("under one token, a role neither locks out another nor evicts its results",
   const large = { command, role: "bio", instances: 100_000 };
   const ids: string[] = [];
   while (ids.length < shareOf("runTasks") / 1_000) ids.push((await api.create(large)).id);
-  await expect(api.create(large)).rejects.toThrow("in the role bio' has 20,000");
+  await expect(api.create(large)).rejects.toThrow("in the team bio' has 20,000");
   await api.create({ ...large, role: "lab" });
   for (const id of ids) await api.kill(id);
   const tasks = Array.from({ length: 16 }, (_, at) => ({ command: `task${at}` }));

@@ -3,6 +3,7 @@ import { commands } from "../../../agent/cli/commands/index.ts";
 import { type Command, defineCommand } from "../../../agent/cli/toolkit/command.ts";
 import { helpOf, helpOfAll } from "../../../agent/cli/toolkit/command-line/help.ts";
 import { DEFAULT_MASTER, parseCommandLine } from "../../../agent/cli/toolkit/command-line/parse.ts";
+import { spellingsOf } from "../../../agent/options/arguments.ts";
 import { nearest } from "../../../worker/std/nearest.ts";
 
 const sample = defineCommand({
@@ -211,7 +212,8 @@ describe("the real table", () => {
         expect(parseCommandLine(words, commands, {}), example).toMatchObject({ ok: true });
       }
       const help = helpOf(command);
-      for (const flag of Object.keys(command.flags)) expect(help).toContain(`--${flag}`);
+      for (const [flag, spec] of Object.entries(command.flags))
+        expect(help).toContain(`--${spellingsOf(flag, spec)[0]}`);
       expect(Object.keys(command.flags)).not.toEqual(
         expect.arrayContaining([expect.stringMatching(/^(master|json|help)$/)]),
       );

@@ -3,6 +3,7 @@
 import type { WaitsFor } from "../../protocol/records/claims.ts";
 import { quantityOf } from "../../resources/quantities.ts";
 import { formatDuration } from "../../std/duration.ts";
+import { teamName } from "../../std/first-line.ts";
 import { formatAmount, formatResource, formatSpan, percentOf } from "../../std/readable.ts";
 import { isReclaimOnFor, unitOf } from "../facts/claim.ts";
 import { wantsGpus } from "../facts/gpus.ts";
@@ -56,10 +57,12 @@ export function ownShareClause(
   for (const kind of wantsGpus(claim) ? ["gpus"] : ["cpus", "mem"]) {
     const [used, share] = [quantityOf(use, kind), quantityOf(fairShare, kind)];
     if (used === 0 || used + quantityOf(claim.resources, kind) * unitOf(claim) <= share) continue;
-    const amounts = `uses ${formatAmount(kind, used / 1_000)} of ${formatResource(kind, share / 1_000)}`;
-    return used >= share
-      ? `its team has its fair share (${amounts}), and waits for tasks to end`
-      : `it would exceed its team's fair share (${amounts}), and waits for tasks to end`;
+    const amounts = `${formatResource(kind, share / 1_000)} (uses ${formatAmount(kind, used / 1_000)})`;
+    const own = used >= share ? "its team has its" : "it would exceed its team's";
+    // Of two teams, only one can have the smaller share.
+    const next =
+      waitsFor.cause === "SMALLER_SHARE" ? `${teamName(waitsFor.role)} goes first` : "it waits";
+    return `${own} fair share of ${amounts}, so ${next}`;
   }
   return undefined;
 }
