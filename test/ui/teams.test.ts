@@ -46,7 +46,7 @@ test("an agent's holds are summed, and a hidden claim has no name", () => {
 
 const SETTINGS = {
   weight: 2,
-  guarantee: { cpus: 1 },
+  guarantee: { cpus: 1, disk: 2048, mem: 0 },
   lends: true,
   limit: { cpus: 4, mem: 512 },
   personLimit: { gpus: 1 },
@@ -63,7 +63,7 @@ test("an emptied field restores the default, and a deleted resource is removed",
   const { value } = parseTeamDraft({ ...empty, limit: "mem=1GB" }, SETTINGS);
   expect(changesTo(value, SETTINGS)).toEqual({
     weight: 1,
-    guarantee: { cpus: null },
+    guarantee: { cpus: null, disk: null, mem: null },
     lends: false,
     limit: { cpus: null, mem: 1024 },
     personLimit: { gpus: null },

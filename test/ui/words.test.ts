@@ -3,7 +3,11 @@ import { readdirSync, readFileSync } from "node:fs";
 import { transformSync } from "esbuild";
 import { expect, test } from "vitest";
 import { parseAst } from "vitest/node";
+import { commands } from "../../agent/cli/commands/index.ts";
+import { parseCommandLine } from "../../agent/cli/toolkit/command-line/parse.ts";
 import { pages } from "../../worker/ui/shell/pages.ts";
+import { wayBack } from "../../worker/ui/text/audit.ts";
+import { filterFlags } from "../../worker/ui/text/filters.ts";
 
 const UI = new URL("../../worker/ui/", import.meta.url);
 const INTERNAL = /\b(roles?|groups?|principals?|claims?|dues?|holding|marathon|pending)\b/i;
@@ -62,4 +66,27 @@ test("the sidebar has at most 12 entries, with the five words, and leads to ever
   expect(titles.join()).not.toMatch(/agent|framework|fleet|maintenance/i);
   for (const { path, parent = path } of pages)
     expect(entries.map((it) => it.path)).toContain(parent);
+});
+
+test("the commands that pages print say team, project and user, and the CLI accepts them", () => {
+  const lists = [
+    "task list",
+    "agent list",
+    "framework list",
+    "job list",
+    "history tasks",
+    "events",
+  ];
+  const lines = [
+    ...lists.map((list) => [...list.split(" "), ...filterFlags({ role: ["a"] })]),
+    ["service", "list", ...filterFlags({ role: ["a"], group: ["/b"] })],
+    ["history", "audit", ...filterFlags({ principal: ["c"] })],
+    ...["weight", "priority", "preemption notice"].map(
+      (field) => wayBack({ subject: "role a", field }, [], []) ?? [],
+    ),
+  ];
+  for (const words of lines) {
+    expect(words.join(" ")).not.toMatch(INTERNAL);
+    expect(parseCommandLine(words, commands, {}).error?.message, words.join(" ")).toBeUndefined();
+  }
 });

@@ -230,7 +230,7 @@ export const journeys: Journeys = {
     await page.getByLabel("Resource").selectOption("mem");
     await page.waitForURL(/resource=mem/);
     await page
-      .getByLabel("Groups of agents")
+      .getByLabel("Groups of machines")
       .getByRole("row", { name: /east.* GB/ })
       .waitFor();
     const map = page.getByRole("application");

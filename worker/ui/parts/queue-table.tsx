@@ -34,9 +34,11 @@ interface QueueTableProps {
   readonly claims: readonly ListedClaim[];
   /** For a narrow panel: only who waits, and why. */
   readonly isBrief?: boolean;
+  /** The team whose page this is, which the rows need not repeat. */
+  readonly team?: string | undefined;
 }
 
-export function QueueTable({ claims, isBrief }: QueueTableProps) {
+export function QueueTable({ claims, isBrief, team }: QueueTableProps) {
   const nowMs = useNowMs();
   const wide = (...columns: Column<ListedClaim>[]) => (isBrief ? [] : columns);
   const columns: readonly Column<ListedClaim>[] = [
@@ -50,11 +52,11 @@ export function QueueTable({ claims, isBrief }: QueueTableProps) {
         </a>
       ),
     },
-    { head: "Team", cell: ({ role }) => <a href={teamLink(role)}>{role}</a> },
+    { head: "Team", cell: ({ role }) => role !== team && <a href={teamLink(role)}>{role}</a> },
     ...wide(
       { head: "State", cell: (claim) => <State state={claim.status} {...claimState(claim)} /> },
       { head: "Expected start", cell: (claim) => startOf(claim, nowMs) },
-      { head: "Needs", cell: claimSize },
+      { head: "Needs", kind: "text", cell: claimSize },
       {
         head: "Waiting",
         kind: "number",

@@ -61,7 +61,7 @@ export function agentsVerdict(states: ListCounts["states"]): string {
   if (count === 0) return "No machines";
   if (unusual.length > 0)
     return `${formatCount(count, "machine")}: ${stateCounts(states, unusual)}`;
-  return count === 1 ? "1 agent, active" : `${formatNumber(count)} agents, all active`;
+  return count === 1 ? "1 machine, active" : `${formatNumber(count)} machines, all active`;
 }
 
 /** Whether calls can reach the agent. */

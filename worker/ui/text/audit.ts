@@ -22,9 +22,10 @@ export function wayBack(
   lenders: readonly string[] | undefined,
 ): readonly string[] | undefined {
   const [, name = ""] = subject.split(" ");
-  if (field === "weight") return ["weight", "set", `${name}=${before ?? 1}`];
-  if (field === "priority") return ["role", "priority", `${name}=${before ?? 0}`];
-  if (field === "preemption notice") return ["role", "preemptible", `${name}=${before ?? "off"}`];
+  const set = (flag: string): readonly string[] => ["team", "set", name, flag];
+  if (field === "weight") return set(`--weight=${before ?? 1}`);
+  if (field === "priority") return set(`--priority=${before ?? 0}`);
+  if (field === "preemption notice") return set(`--preemptible=${before ?? "off"}`);
   if (field === "policy" && before) return ["policy", "set", before];
   if (field === "service" && before === "ACTIVE") return ["agent", "reactivate", shortId(name)];
   if (field !== "quota" || before?.endsWith("…")) return undefined;

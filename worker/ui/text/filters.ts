@@ -30,9 +30,20 @@ export function filtersIn(parameters: URLSearchParams, names: readonly string[])
   );
 }
 
+/** Parameters and audit records keep the API's names. */
+const USERS_WORDS: ReadonlyMap<string, string> = new Map([
+  ["role", "team"],
+  ["group", "project"],
+  ["principal", "user"],
+]);
+
+export function usersWord(name: string): string {
+  return USERS_WORDS.get(name) ?? name;
+}
+
 export function filterFlags(filters: Filters): string[] {
   return Object.entries(filters).flatMap(([name, values]) =>
-    values.map((value) => `--${name}=${value}`),
+    values.map((value) => `--${usersWord(name)}=${value}`),
   );
 }
 

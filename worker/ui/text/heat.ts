@@ -29,7 +29,7 @@ export const measures = ["asked", "free", "held", "measured"] as const;
 export const MEASURE_WORDS: ReadonlyMap<string, string> = new Map([
   ["asked", "allocated"],
   ["free", "free"],
-  ["held", "held for the queue"],
+  ["held", "kept for waiting work"],
   ["measured", "used"],
 ]);
 

@@ -3,7 +3,7 @@ import type { Amounts } from "../../protocol/records/records.ts";
 import type { TeamChanges, TeamSettings } from "../../sdk/teams.ts";
 import { DURATION_FORM, parseDurationMs } from "../../std/duration.ts";
 import { err, ok, type Result } from "../../std/result.ts";
-import { amountWords, parseAmounts } from "./roles.ts";
+import { parseAmounts } from "./roles.ts";
 
 export type TeamDraft = Readonly<
   Record<"weight" | "guarantee" | "limit" | "personLimit" | "priority" | "notice", string>
@@ -12,12 +12,20 @@ export type TeamDraft = Readonly<
 export function teamDraft(settings: TeamSettings): TeamDraft {
   return {
     weight: String(settings.weight),
-    guarantee: amountWords(settings.guarantee).join(" "),
-    limit: amountWords(settings.limit).join(" "),
-    personLimit: amountWords(settings.personLimit).join(" "),
+    guarantee: amountsText(settings.guarantee),
+    limit: amountsText(settings.limit),
+    personLimit: amountsText(settings.personLimit),
     priority: String(settings.priority),
     notice: settings.noticeSeconds === null ? "" : `${settings.noticeSeconds}s`,
   };
+}
+
+/** Never rounds, so that saving one field leaves the others as they are. */
+function amountsText(amounts: Amounts): string {
+  const size = (mb: number): string => (mb % 1024 === 0 ? `${mb / 1024}GB` : `${mb}`);
+  return Object.entries(amounts)
+    .map(([name, amount]) => `${name}=${name === "mem" || name === "disk" ? size(amount) : amount}`)
+    .join(" ");
 }
 
 /** An empty field stands for the default. */

@@ -19,7 +19,7 @@ import { serviceActions } from "../agent/service-actions.tsx";
 
 export const agentColumns: readonly ListColumn<ListedAgent>[] = [
   {
-    head: "Host",
+    head: "Machine",
     kind: "name",
     width: "3fr",
     sort: "name",

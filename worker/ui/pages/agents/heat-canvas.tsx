@@ -80,7 +80,7 @@ export function HeatLegend({ children }: { readonly children?: Child }) {
       ))}
       <span>
         <i class="heat-held" />
-        held for the queue
+        kept for waiting work
       </span>
       <span>
         <i class="heat-inactive" />

@@ -104,7 +104,8 @@ function ChosenMap({
         title="Totals by group"
         aside={
           <small>
-            Number of agents by percentage of {resourceWord(resource)} {MEASURE_WORDS.get(measure)}
+            Number of machines by percentage of {resourceWord(resource)}{" "}
+            {MEASURE_WORDS.get(measure)}
           </small>
         }
       >
@@ -181,7 +182,7 @@ function GroupTable({ groups, scale, by }: HeatProps & { readonly by: string }) 
   ];
   return (
     <Table
-      label="Groups of agents"
+      label="Groups of machines"
       columns={columns}
       rows={groups}
       keyOf={({ name, value }) => `${name} ${value}`}

@@ -80,7 +80,7 @@ function writeLabel(
   const room = width - SEAM - 1.5 * PADDING;
   const held = heldOn(agent, scale.resource);
   const busy = held
-    ? `${formatAmount(scale.resource, held)} held`
+    ? `${formatAmount(scale.resource, held)} kept`
     : formatCount(agent.tasks, "task");
   const note = agent.state === "ACTIVE" ? busy : agentWord(agent);
   pen.fillText(

@@ -29,7 +29,7 @@ import { Tag } from "../../parts/tag.tsx";
 import { Time } from "../../parts/time.tsx";
 import { type AuditChange, changeText, wayBack } from "../../text/audit.ts";
 import type { FilterNames } from "../../text/filters.ts";
-import { filterFlags, filtersIn } from "../../text/filters.ts";
+import { filterFlags, filtersIn, usersWord } from "../../text/filters.ts";
 
 const names: FilterNames<"GET /history/audit"> = [...historyParameters.audit, "since", "until"];
 
@@ -126,9 +126,10 @@ function Change({ change, back }: ChangeProps) {
     ["run", runLink],
   ]).get(kind)?.(id);
   const shown = shownChange(change);
+  const subject = shown.subject.replace(/^\w+/, usersWord);
   return (
     <div>
-      {href ? <a href={href}>{shown.subject}</a> : shown.subject}: {changeText(shown)}.{" "}
+      {href ? <a href={href}>{subject}</a> : subject}: {changeText(shown)}.{" "}
       {back && (
         <small>
           Undo: <Command words={back} />

@@ -77,7 +77,7 @@ function ProjectPage({ id, onService }: { readonly id: string; onService(): void
       title={id}
       badge={leading && <ServiceState service={leading} />}
       properties={leading && propertiesOf(services)}
-      command={isLogs ? ["logs", id, "-f"] : ["service", "list", "--group", id]}
+      command={isLogs ? ["logs", id, "-f"] : ["service", "list", "--project", id]}
       actions={leading ? actions : []}
     >
       <div class="tabbed-page project">

@@ -57,7 +57,7 @@ export function RunsPage() {
         <Tabs label="State" parameter="state" tabs={TABS} />
         <span class="muted">{read.data && formatCount(read.data.count, noun)}</span>
       </div>
-      <ReadProblem read={queue} what="the queue" />
+      <ReadProblem read={queue} what="the waiting runs" />
       <Loaded
         read={read}
         what="the runs"

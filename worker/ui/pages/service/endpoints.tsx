@@ -107,7 +107,7 @@ function Addresses({
 }: ServiceEndpoints & { readonly service: Service }) {
   const columns: readonly Column<ServingInstance>[] = [
     { head: "Instance", cell: instanceName },
-    { head: "Host", cell: ({ hostname }) => hostname },
+    { head: "Machine", cell: ({ hostname }) => hostname },
     {
       head: "Addresses",
       kind: "text",

@@ -106,7 +106,7 @@ function columnsOf(service: Service): readonly Column<ServiceInstance>[] {
       ),
     },
     {
-      head: "Host",
+      head: "Machine",
       cell: ({ agent_id, hostname }) => agent_id && <a href={agentLink(agent_id)}>{hostname}</a>,
     },
     {

@@ -28,7 +28,7 @@ export const volumeColumns: readonly Column<Volume>[] = [
     cell: ({ name, service }) => <a href={pageLink("volumes", { service })}>{name}</a>,
   },
   {
-    head: "Host",
+    head: "Machine",
     cell: ({ agent_id, hostname = agent_id }) => <a href={agentLink(agent_id)}>{hostname}</a>,
   },
   { head: "Size", kind: "number", cell: ({ size_mb }) => formatAmount("disk", size_mb) },

@@ -35,8 +35,8 @@ export function blankTeam(name: string): Team {
 export function NumbersNote() {
   return (
     <p class="muted">
-      A team's fair share is its part of the machines that it may use, by weight and up to its
-      limit. A team may use more while no other team needs it.
+      Fair shares divide the machines by weight, within guarantees and limits. What a team does not
+      need goes to the others, so its fair share grows when it has more work.
     </p>
   );
 }

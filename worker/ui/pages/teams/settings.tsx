@@ -14,7 +14,7 @@ import { changesTo, parseTeamDraft, type TeamDraft, teamDraft } from "../../text
 const AMOUNTS = "none; example: cpus=2 mem=4GB";
 /** Each has its label, the text of the empty field, and what the setting does. */
 const FIELDS: readonly (readonly [keyof TeamDraft, string, string, string])[] = [
-  ["weight", "Weight", "1", "Twice the weight gives twice the fair share."],
+  ["weight", "Weight", "1", "Among busy teams, twice the weight gives twice the fair share."],
   ["guarantee", "Guarantee", AMOUNTS, "Kept available for the team."],
   ["limit", "Limit", AMOUNTS, "The most that the team may use."],
   ["personLimit", "Limit per person", AMOUNTS, "The most that one person's runs may use."],

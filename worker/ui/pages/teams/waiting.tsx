@@ -1,6 +1,7 @@
 /** The work that waits for resources, and why. `?claim=` opens one entry. */
 import { ListOrdered } from "lucide";
 import { claimRef, type ListedClaim } from "../../../protocol/records/claims.ts";
+import { runClaimId } from "../../../protocol/run-tasks.ts";
 import type { QueuedRun, RunQueue } from "../../../protocol/runs.ts";
 import { firstLine } from "../../../std/first-line.ts";
 import { formatCount, formatNumber } from "../../../std/readable.ts";
@@ -27,7 +28,7 @@ export function Waiting({ role }: { readonly role?: string }) {
     claims.length === 0 ? (
       <Empty icon={ListOrdered}>Nothing is waiting for resources.</Empty>
     ) : (
-      <QueueTable claims={claims} />
+      <QueueTable claims={claims} team={role} />
     );
   return (
     <div>
@@ -61,7 +62,10 @@ function WaitingRuns({ role, claims }: WaitingRunsProps) {
   });
   const columns: readonly Column<QueuedRun>[] = [
     { head: "Run", kind: "name", cell: ({ id }) => <a href={runLink(id)}>{id}</a> },
-    { head: "Team", cell: (run) => <a href={teamLink(run.role)}>{run.role}</a> },
+    {
+      head: "Team",
+      cell: (run) => run.role !== role && <a href={teamLink(run.role)}>{run.role}</a>,
+    },
     { head: "Place in team", kind: "number", cell: ({ place }) => place },
     {
       head: "Waiting",
@@ -80,11 +84,16 @@ function WaitingRuns({ role, claims }: WaitingRunsProps) {
       cell: ({ reason }) => <span class="muted">{firstLine(reason)}</span>,
     },
   ];
-  const show = ({ runs, count }: RunQueue) =>
-    runs.length > 0 && (
-      <Section title="Waiting runs" aside={<Shown shown={runs} count={count} />}>
-        <Table label="Waiting runs" columns={columns} rows={runs} keyOf={({ id }) => id} />
-      </Section>
+  const show = ({ runs: all, count }: RunQueue) => {
+    const runs = all.filter((run) => !claims.some(({ id }) => id === runClaimId(run.id)));
+    const shown = <Shown shown={runs} count={count - all.length + runs.length} />;
+    return (
+      runs.length > 0 && (
+        <Section title="More waiting runs" aside={shown}>
+          <Table label="Waiting runs" columns={columns} rows={runs} keyOf={({ id }) => id} />
+        </Section>
+      )
     );
+  };
   return <Loaded read={read} what="the waiting runs" show={show} />;
 }

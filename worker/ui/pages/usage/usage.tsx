@@ -46,7 +46,13 @@ export function UsagePage() {
           Updated: <Time at={read.readMs} />,
         }
       }
-      command={["usage", "--by", asked.by, "--since", asked.since, "--csv"]}
+      command={[
+        "usage",
+        ...(asked.by === "role" ? [] : ["--by", asked.by]),
+        "--since",
+        asked.since,
+        "--csv",
+      ]}
     >
       <Tabs
         label="Range"

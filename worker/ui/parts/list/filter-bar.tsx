@@ -6,7 +6,7 @@ import type { Counts } from "../../../protocol/records/lists.ts";
 import { filterWord, type StateViews, stateWord } from "../../../sdk/views/states.ts";
 import { formatNumber } from "../../../std/readable.ts";
 import { linkWith, setParameters, useParameters } from "../../client/location.ts";
-import { filtersIn } from "../../text/filters.ts";
+import { filtersIn, usersWord } from "../../text/filters.ts";
 import { closeDialog, fieldValue, openDialog } from "../dialog.tsx";
 import { State } from "../state.tsx";
 
@@ -79,7 +79,7 @@ export function Chips({ names }: { readonly names: readonly string[] }) {
             title="Remove this filter"
             href={linkWith({ [name]: values.filter((other) => other !== value) })}
           >
-            {`${LABELS[name] ?? name}: ${value.replace(/^[0-9a-f-]{36}-/, "…")} ×`}
+            {`${labelOf(name)}: ${value.replace(/^[0-9a-f-]{36}-/, "…")} ×`}
           </a>
         )),
       )}
@@ -87,13 +87,10 @@ export function Chips({ names }: { readonly names: readonly string[] }) {
   );
 }
 
-/** The parameters keep the API's names. */
-const LABELS: Readonly<Record<string, string>> = {
-  role: "team",
-  group: "project",
-  agent: "machine",
-  principal: "user",
-};
+/** The command's flag is still `--agent`, so `usersWord` leaves that name alone. */
+function labelOf(name: string): string {
+  return name === "agent" ? "machine" : usersWord(name);
+}
 
 const HINTS: Readonly<Record<string, string>> = {
   state: "live, ended, or a state",
@@ -125,7 +122,7 @@ function FilterForm({ names, marks }: Pick<FilterBarProps, "names" | "marks">) {
           .filter((name) => name !== "text")
           .map((name) => (
             <label key={name}>
-              {LABELS[name] ?? name}
+              {labelOf(name)}
               <input
                 value={parameters.get(name) ?? ""}
                 placeholder={hints[name]}

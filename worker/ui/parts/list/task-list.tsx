@@ -54,7 +54,7 @@ export const taskColumns: readonly ListColumn<TaskRecord>[] = [
   },
   { head: "Team", kind: "extra", width: "1.2fr", sort: "role", cell: ({ role }) => role },
   {
-    head: "Host",
+    head: "Machine",
     kind: "extra",
     width: "2fr",
     sort: "agent",
