@@ -90,7 +90,7 @@ const show = defineCommand({
       ...Object.entries(teamSettingRows).map(([it, text]) => [it, text(team.settings)] as const),
     ].map(([label, text]) => [label.toLowerCase(), text === "-" ? "nothing" : text]);
     const people = team.people.map(({ owner, user, resources, waiting }) => [
-      [...new Set([owner, user])].filter(Boolean).join(" as ") || "-",
+      [...new Set([owner, user])].filter(Boolean).join(" as ") || "anonymous",
       `uses ${formatAmounts(resources)}`,
       `${waiting} waiting`,
     ]);

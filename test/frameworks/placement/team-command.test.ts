@@ -1,6 +1,7 @@
 /** `rimrock team` shows and changes a team's settings. */
 import { expect, test } from "vitest";
 import { runInProcess } from "../../../agent/testing/command-line.ts";
+import { openShell } from "../api/shell.ts";
 import { machines, teams } from "./teams.ts";
 
 const DEFAULTS = {
@@ -91,7 +92,9 @@ test("a team's page has its people and waiting work, and a wrong name lists the 
   const page = await cli("team show a");
   expect(page).toMatch(/ann +uses 12 cpus.* 8 waiting/);
   expect(page).toMatch(/next in the queue\n +run /);
-  await expect(cli("team show z")).rejects.toThrow(/team z has no work or settings; teams: .*a, b/);
+  await expect(cli("team show z")).rejects.toThrow(
+    /team z has no work or settings; teams: .*a, b$/,
+  );
 });
 
 test("against a master of 0.3.0, the commands work and say what they lack", async () => {
@@ -114,4 +117,22 @@ test("against a master of 0.3.0, the commands work and say what they lack", asyn
   const set = await run("team set b --weight 2");
   expect(set.stdout).toBe("Change team b:\n  weight  1 → 2\nChanged team b.\n");
   expect(set.stderr).toContain("fair shares are unknown: the control plane is too old");
+});
+
+test("an invited colleague sees only their team, and cannot change it", async () => {
+  const { operator, start } = await openShell();
+  for (const team of ["a", "b"]) await operator.teams.set(team, { weight: 2 });
+  const { token } = JSON.parse((await start("team invite a --user ann --json").end()).out);
+  const asAnn = (line: string) => start(line, { environment: { RIMROCK_TOKEN: token } }).end();
+  expect(JSON.parse((await asAnn("team list --json")).out)).toMatchObject([{ name: "a" }]);
+  expect((await asAnn("team show a")).out).toMatch(/weight +2/);
+  await asAnn("team set a --weight 9");
+  expect((await operator.teams.get("a")).settings.weight).toBe(2);
+});
+
+test("at a terminal, the answer no changes nothing", async () => {
+  const { operator, start } = await openShell();
+  const { err } = await start("team set a --weight 2", { answer: "n\n" }).end();
+  expect(err).toContain("Change team a? [y/N]");
+  expect(await operator.teams.list()).toEqual([]);
 });

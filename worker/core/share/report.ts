@@ -13,6 +13,7 @@ import { admitsRole } from "../facts/fleet.ts";
 import { countedSizeOf, sharedTotalOf } from "../facts/gpus.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { FleetMembership } from "../state/fleet-rows.ts";
+import type { AgentRow } from "../state/rows.ts";
 import { averageAt, type Measure, pastUseKey } from "../state/share-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
@@ -37,7 +38,7 @@ export type TeamReport = ShareReport & { readonly waitsFor: Quantities };
 
 /** Connected machines that take the same work. */
 interface Pool {
-  readonly fleet: FleetMembership | undefined;
+  readonly fleet?: FleetMembership | undefined;
   readonly total: Quantities;
 }
 
@@ -122,15 +123,18 @@ function fairShareOf(state: MasterState, own: Branch, branches: readonly Branch[
 }
 
 function divideMachines(state: MasterState): Division {
-  const agents = state.tables.agent.rows().filter((it) => it.connection.state === "CONNECTED");
-  const groups = groupsOf(agents, ({ fleet }) => JSON.stringify([fleet?.roles, fleet?.isForGpus]));
-  const pools = groups.map(
-    (own): Pool => ({
-      fleet: own[0]?.fleet,
-      total: own.map(sharedTotalOf).reduce(addQuantities),
-    }),
-  );
+  const { tables, allocation } = state;
+  // Without fleets, this spares a walk over all agents.
+  const pools =
+    tables.fleet.size > 0 ? poolsOf(tables.agent.rows()) : [{ total: allocation.total }];
   return { pools, tops: new Map(TEAM_KINDS.map((it) => [it, dividePools(state, pools, it)])) };
+}
+
+function poolsOf(agents: readonly AgentRow[]): readonly Pool[] {
+  return groupsOf(
+    agents.filter(({ connection }) => connection.state === "CONNECTED"),
+    ({ fleet }) => JSON.stringify([fleet?.roles, fleet?.isForGpus]),
+  ).map((own) => ({ fleet: own[0]?.fleet, total: own.map(sharedTotalOf).reduce(addQuantities) }));
 }
 
 /**
