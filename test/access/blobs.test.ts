@@ -71,7 +71,7 @@ test("a team's uploads stop at the limit, which status reports, until old ones e
   await red.put(randomBytes(4_000));
   expect(await status()).not.toContain("upload limit");
   await red.put(randomBytes(4_500), { role: "red/sub" });
-  expect(await status()).toMatch(/Role red has used 8\d % of its upload limit/);
+  expect(await status()).toMatch(/Team red has used 8\d % of its upload limit/);
   const metrics = "/metrics/snapshot?prefix=rimrock/uploads/";
   expect(await site.json(metrics, { as: blue.token })).toEqual({});
   // Another isolate must find the same total.

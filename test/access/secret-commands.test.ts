@@ -29,7 +29,7 @@ test("a value from a file, a pipe or the prompt is stored exactly, and never sho
   const keyboard = Object.assign(new FakeKeyboard(), { isTerminal: true });
   expect(await user.run("secret set db --role web", { input: "swordfish\r", keyboard })).toEqual({
     code: 0,
-    out: "secret db: version 2, usable by operators, role web\n",
+    out: "secret db: version 2, usable by operators, team web\n",
     err: "Value of db (one line): \n",
   });
   expect(String(await stored(user, "db"))).toBe("swordfish");
@@ -76,7 +76,7 @@ test("mistakes are explained without quoting what may be a value", async () => {
     [`secret set db --from-file ${user.home}`]: "EISDIR",
     [`secret set db --from-file ${user.file("x".repeat(SECRET_BYTES + 1))}`]:
       "larger than the limit",
-    "secret allow db": "--role",
+    "secret allow db": "--team",
     "secret delete db": "no secret with this name",
     "run --secret db-password true": "only letters",
     "run --secret A=swordfish! true": "K=SECRET",
@@ -109,4 +109,11 @@ test("the flags of run become references", () => {
     volumes: [{ container_path: "a/b", source: { secret: { reference: { name: "key" } } } }],
     config: { reference: { name: "login" } },
   });
+});
+
+test("secret create stores a new secret, and replaces none", async () => {
+  const user = await User.admin();
+  expect((await user.run("secret create db", { input: "first" })).code).toBe(0);
+  expect((await user.run("secret add db", { input: "second" })).err).toContain("already exists");
+  expect(String(await stored(user, "db"))).toBe("first");
 });

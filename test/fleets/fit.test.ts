@@ -54,7 +54,7 @@ const ROWS = {
     refusal: /with GPUs/,
   },
   "a run without GPUs, if undeclared ones are found": { agent: { resources: GPUS }, before: learn },
-  "a run of another role": { fleet: { roles: ["ml"] }, refusal: /the role/ },
+  "a run of another role": { fleet: { roles: ["ml"] }, refusal: /the team/ },
   "a run that needs another role's reservation": {
     ...{ fleet: { resources: "cpus:1;cpus(ml):3;mem:8192" }, run: { cpus: 2 }, refusal: SMALL },
   },

@@ -424,7 +424,7 @@ test("a trial restore needs no backup settings, and leaves the original alone", 
   ).rejects.toThrow("canceled");
   await perform(restoreService, "/trial/db", { from });
   expect(asked).toEqual(["list /shop/db", "list /shop/db", "restore /shop/db"]);
-  await expect(perform(restoreService, "/shop/twin", { from })).rejects.toThrow("another group");
+  await expect(perform(restoreService, "/shop/twin", { from })).rejects.toThrow("another project");
   expect(await get("db")).toMatchObject({ instances, volumes });
 });
 

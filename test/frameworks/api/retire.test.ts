@@ -281,7 +281,7 @@ test("a transfer restarts nothing, and lets only the new owner deploy", async ()
   cluster.plane.framework("services").evict();
   await cluster.advance(10_000);
   expect(launched).toHaveLength(2);
-  expect((await deploy(other)).err).toContain("another principal");
+  expect((await deploy(other)).err).toContain("another user");
   const { code, err } = await deploy(ci, [app("reader", SHARED)]);
   expect(code, err).toBe(0);
   await cluster.advance(10_000);

@@ -18,7 +18,7 @@ export const serviceStates = [
   "stopped",
   /** Its canaries wait for `promote`. */
   "paused",
-  /** It waits out its backoff after a failure. */
+  /** It waits out its backoff after a failure, or all its instances keep crashing. */
   "failing",
   /** Unless an instance has found no place for ten seconds. */
   "deploying",
@@ -27,7 +27,7 @@ export const serviceStates = [
   /** A step that has ended, or a service whose instances have all exited. */
   "failed",
   "completed",
-  /** Fewer instances are ready than it wants. */
+  /** Fewer instances are ready than it wants, or some keep crashing. */
   "degraded",
   /** It is scaled to 0. */
   "suspended",

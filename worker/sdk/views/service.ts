@@ -38,7 +38,7 @@ export const serviceStateViews: Readonly<Record<ServiceState, ServiceStateView>>
   },
   failing: {
     mark: "failed",
-    meaning: "an instance crashed and will restart after a backoff",
+    meaning: "an instance crashed and waits to restart, or the service keeps crashing",
     phrase: "is failing",
     urgency: 4,
   },
@@ -66,7 +66,7 @@ export const serviceStateViews: Readonly<Record<ServiceState, ServiceStateView>>
   },
   degraded: {
     mark: "unhealthy",
-    meaning: "fewer instances are ready than desired",
+    meaning: "fewer instances are ready than desired, or some keep crashing",
     phrase: "has only READY",
     urgency: 3,
   },
@@ -79,6 +79,12 @@ export const troubledStates: readonly string[] = Object.entries(serviceStateView
   .flatMap(([state, { urgency }]) => (urgency ? { state, urgency } : []))
   .sort((a, b) => b.urgency - a.urgency)
   .map(({ state }) => state);
+
+/** The service whose state is also that of its project. */
+export function leadingService(services: readonly ListedService[]): ListedService | undefined {
+  const order = [...troubledStates, "deploying", "running", "completed", "suspended"];
+  return order.flatMap((state) => services.filter((it) => it.state === state))[0];
+}
 
 export function hasCrashed(state: ServiceState): boolean {
   return state === "stopped" || state === "failing";
@@ -95,6 +101,7 @@ export function serviceVerdict(service: ListedService): string {
 
 export function servicePhrase({ state, counts }: ListedService): string {
   const ready = `${formatNumber(counts.ready)} of ${formatCount(counts.wanted, "instance")} ready`;
+  if (state === "degraded" && counts.ready >= counts.wanted) return "has instances that crash";
   return serviceStateViews[state].phrase.replace("READY", ready);
 }
 

@@ -11,7 +11,12 @@ import { instanceName } from "../../../../worker/protocol/services/instance-name
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import { hostLabels } from "../../../../worker/sdk/placement/failure-text.ts";
 import { shownState } from "../../../../worker/sdk/views/run.ts";
-import { failureLine, serviceSteps, surplusText } from "../../../../worker/sdk/views/service.ts";
+import {
+  failureLine,
+  leadingService,
+  serviceSteps,
+  surplusText,
+} from "../../../../worker/sdk/views/service.ts";
 import { stateWord } from "../../../../worker/sdk/views/states.ts";
 import { taskReasons, taskState } from "../../../../worker/sdk/views/task.ts";
 import { applicable, type Next } from "../../../../worker/sdk/views/view.ts";
@@ -67,7 +72,7 @@ export async function diagnose(context: CommandContext, found: Found): Promise<n
   const details = Object.values({ ...facts, ...codes }).filter(Boolean);
   return printPage(
     {
-      title: `${kind} ${name} ${verbFor(state)} ${word}${healthy ? ": no problems found" : ""}`,
+      title: `${kind === "group" ? "project" : kind} ${name} ${verbFor(state)} ${word}${healthy ? ": no problems found" : ""}`,
       facts: { [healthy ? "status" : "reason"]: reason, ...facts },
       tables: rows ? [{ ...rows, rows: firstRows(rows.rows) }] : [],
       next,
@@ -109,6 +114,7 @@ const DIAGNOSERS: {
     const reasonOf = ({ why, warnings }: ListedService): string => why ?? warnings?.[0] ?? "";
     return {
       state: isSuspended ? "suspended" : troubled.length === 0 ? "running" : "degraded",
+      word: stateWord(leadingService(services)?.state ?? "suspended"),
       healthy: shown.length === 0,
       reason: `Services with problems: ${troubled.length} of ${services.length}.`,
       rows: {

@@ -14,6 +14,7 @@ import type {
 import { APP_TASK, instancesOf, isPod, sizesOf } from "../../../protocol/services/run-spec.ts";
 import { wantedCount } from "../core/facts/queue.ts";
 import { exitCodeOf, exitsOf, isFailure } from "../core/instances/exits.ts";
+import { hasOldRelapses, hasSurvivor, relapsingUntilMs } from "../core/instances/relapses.ts";
 import { restartsOf } from "../core/instances/restart-count.ts";
 import { isAdvancing } from "../core/instances/stalls.ts";
 import { hasFailed, runStateOf } from "../core/instances/steps.ts";
@@ -70,6 +71,8 @@ export function stateOf(state: State, id: string, nowMs: number): ServiceState {
   const { wanted, ready, waiting } = countsOf(state, id);
   if (backoff?.isCrashLoop && waiting > 0) return "stopped";
   if (rollout?.isPaused) return "paused";
+  const looping = wanted > 0 ? crashLoopStateOf(state, id, nowMs) : undefined;
+  if (looping) return looping;
   if (backoff && waiting > 0 && nowMs < backoff.failedMs + backoff.delayMs) return "failing";
   // An update replaces pending instances, which must not hide that the service is still down.
   const downSinceMs = ready === 0 ? queuedMs : undefined;
@@ -89,6 +92,19 @@ export function stateOf(state: State, id: string, nowMs: number): ServiceState {
   if (ready < wanted) return "degraded";
   const followsAgents = service?.spec.rimrock.everyAgent && count > 0;
   return wanted === 0 && !pool?.isOn && !followsAgents ? "suspended" : "running";
+}
+
+/** A service that crashes again and again keeps its state while it is briefly up. */
+function crashLoopStateOf(state: State, id: string, nowMs: number): ServiceState | undefined {
+  const target = state.targets.get(id);
+  const { relapses, lastFailure } = target ?? {};
+  // A series may also consist of failed health checks, which end no task.
+  if (!target || !relapses || !lastFailure || lastFailure.atMs < relapses.lastMs) return undefined;
+  const replicas = replicasOf(state, id, nowMs);
+  if (nowMs >= relapsingUntilMs(replicas) || hasOldRelapses(target, replicas.definition))
+    return undefined;
+  if (replicas.all.every(({ exit }) => exit)) return undefined;
+  return hasSurvivor(target, replicas.all) ? "degraded" : "failing";
 }
 
 /** Also for a deleted service whose tasks still run. */

@@ -5,7 +5,7 @@ import { useLayoutEffect, useState } from "hono/jsx/dom";
 import type { ListedService } from "../../../protocol/services/answers.ts";
 import { SERVICES_FRAMEWORK } from "../../../protocol/services/framework.ts";
 import { allPages } from "../../../sdk/pages.ts";
-import { troubledStates } from "../../../sdk/views/service.ts";
+import { leadingService } from "../../../sdk/views/service.ts";
 import { get } from "../../client/api.ts";
 import { pageLink } from "../../client/links.ts";
 import { useParameters } from "../../client/location.ts";
@@ -47,9 +47,7 @@ function ProjectPage({ id, onService }: { readonly id: string; onService(): void
   const isService = services.some((it) => it.id === id);
   useLayoutEffect(() => void (isService && onService()), [isService]);
   const isLogs = useParameters().get("tab") === "logs";
-  const [leading] = [...troubledStates, "deploying", "running", "completed", "suspended"].flatMap(
-    (state) => services.filter((it) => it.state === state),
-  );
+  const leading = leadingService(services);
   const actions = [
     { label: "Restart all…", title: `Restart ${id}`, keys: ["r"], run: () => confirmRestart(id) },
     { label: "Back up…", title: `Back up ${id}`, keys: ["v"], run: () => openBackup(id) },

@@ -1,0 +1,48 @@
+/** A service or project has one verdict of health, which does not flap while it crashes in a loop. */
+import { expect, test } from "vitest";
+import { TestCluster } from "../../../agent/testing/index.ts";
+
+async function crashing({ after, instances = 1, healthy = 0 }) {
+  const cluster = new TestCluster({ agents: { a: "cpus:8;mem:8192" } });
+  const { services } = cluster.operator;
+  let launches = 0;
+  cluster.tasks(({ info }) =>
+    info.command.value.includes("crash") && ++launches > healthy ? { after, exits: 1 } : {},
+  );
+  await services.deploy({ name: "shop/db", command: "./serve" });
+  await services.deploy({ name: "shop/web", command: "./crash", instances });
+  await cluster.advance("4min");
+  async function verdicts(looks) {
+    const seen = new Set();
+    for (let look = 0; look < looks; look++) {
+      await cluster.advance("1700ms");
+      seen.add((await services.get("/shop/web")).state);
+      if (look % 10 === 0) seen.add(/ is (\w+)/.exec(await cluster.cli("why /shop"))?.[1]);
+    }
+    return [...seen];
+  }
+  return { cluster, services, verdicts };
+}
+
+test.each(["15s", "50s"])(
+  "a service that crashes after %s is failing until it is fixed",
+  async (after) => {
+    const { cluster, services, verdicts } = await crashing({ after });
+    expect(await verdicts(100)).toEqual(["failing"]);
+    await services.deploy({ name: "shop/web", command: "./serve" }, { force: true });
+    await cluster.advance("30s");
+    expect(await verdicts(10)).toEqual(["running"]);
+  },
+);
+
+test("a service of which only one instance crashes stays degraded", async () => {
+  const { verdicts } = await crashing({ after: "15s", instances: 2, healthy: 1 });
+  expect(await verdicts(100)).toEqual(["degraded"]);
+});
+
+test("a crashing service that is stopped is suspended", async () => {
+  const { cluster, services, verdicts } = await crashing({ after: "15s" });
+  await services.stop("/shop", { force: true });
+  await cluster.advance("10s");
+  expect(await verdicts(1)).toEqual(["suspended"]);
+});
