@@ -5,7 +5,7 @@ import type { ResponseOf } from "../../worker/protocol/http/contract.ts";
 import { pathOf } from "../../worker/sdk/paths.ts";
 import { err, ok } from "../../worker/std/result.ts";
 import { type EndpointCopy, UNKNOWN } from "../endpoints/copy.ts";
-import type { PostError, Poster } from "../host/link/poster.ts";
+import { type Poster, postErrorText } from "../host/link/poster.ts";
 import type { Log } from "../host/log.ts";
 import { Directory, type Found, PATIENCE_MS } from "./directory.ts";
 import type { Find } from "./zone.ts";
@@ -43,16 +43,11 @@ export function finderOf({ endpoints, poster, log }: Sources): Find {
 async function readEndpoints(poster: Poster, label: string): Promise<Found> {
   const path = pathOf("GET /services/endpoints", { name: label });
   const answer = await poster.post(path, "", { method: "GET", timeoutMs: READ_TIMEOUT_MS });
-  if (!answer.ok) return err(describe(answer.error));
+  if (!answer.ok) return err(postErrorText(answer.error));
   try {
     const page: ResponseOf<"GET /services/endpoints"> = JSON.parse(answer.value);
     return ok(page.services[0]);
   } catch {
     return err("the response did not come from a Rimrock control plane");
   }
-}
-
-function describe(error: PostError): string {
-  if (error.code === "STATUS") return `status ${error.status}`;
-  return error.code === "REFUSED" ? error.why : error.errno;
 }

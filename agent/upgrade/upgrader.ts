@@ -17,7 +17,7 @@ import { cutText } from "../../worker/std/cut-text.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
 import { captureProgram } from "../containerizer/host/programs.ts";
-import type { PostError, Poster } from "../host/link/poster.ts";
+import { type Poster, postErrorText } from "../host/link/poster.ts";
 import { isOnTrial } from "../host/on-trial.ts";
 import { digestOf } from "./installation.ts";
 import type { UpgradeContext } from "./trial.ts";
@@ -91,7 +91,7 @@ export class Upgrader {
     const { installation, poster } = this.#options;
     const get = { method: "GET", timeoutMs: UPGRADE_STEP_MS } as const;
     const file = await poster.post(pathOf("GET /agent/rimrock-agent.mjs", {}), "", get);
-    if (!file.ok) return err(`the download failed: ${causeOf(file.error)}`);
+    if (!file.ok) return err(`the download failed: ${postErrorText(file.error)}`);
     const found = digestOf(file.value);
     if (found !== sha256) {
       const digests = `${shortDigest(found)}, not ${shortDigest(sha256)}`;
@@ -110,11 +110,6 @@ export class Upgrader {
     });
     return ok(undefined);
   }
-}
-
-function causeOf(error: PostError): string {
-  if (error.code === "STATUS") return `status ${error.status}`;
-  return error.code === "REFUSED" ? error.why : error.errno;
 }
 
 async function checkCandidate(context: UpgradeContext): Promise<Result<void, string>> {

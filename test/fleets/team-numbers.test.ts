@@ -116,6 +116,7 @@ test("a fair share leaves out the machines of a fleet that is closed to the team
   await cluster.advance("20min");
   expect(await cpus()).toEqual([12, 12, 4]);
   expect(await cluster.cli(`why ${late.id}`)).toContain("uses 4 of a fair share of 12 cpus");
+  expect(await cluster.cli("status")).toContain("It uses 4 of a fair share of 12 cpus");
 });
 
 test("the CPUs of a GPU fleet count only for the teams that have work with GPUs", async () => {

@@ -8,7 +8,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { errorLine } from "../../agent/cli/toolkit/terminal/error-line.ts";
 import { createDialer } from "../../agent/host/link/dialer.ts";
 import { linkError } from "../../agent/host/link/poll.ts";
-import { createPoster } from "../../agent/host/link/poster.ts";
+import { createPoster, postErrorText } from "../../agent/host/link/poster.ts";
 import { Outward } from "../../agent/http-client/outward.ts";
 import { version } from "../../package.json";
 import { installScript } from "../../worker/http/install-script.ts";
@@ -70,6 +70,8 @@ test.each([
     // A refusal would fail the launches that wait for their secrets.
     expect(message).not.toContain("REFUSED");
   }
+  // Upgrades, DNS lookups and downloads use this text.
+  expect(postErrorText({ code: "STATUS", status: 429, body })).toContain("until midnight UTC");
 });
 
 // Cloudflare does not document this error's status.

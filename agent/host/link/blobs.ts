@@ -8,7 +8,7 @@ import { PART_BYTES } from "../../../worker/protocol/blobs.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { errnoOf } from "../../containerizer/host/files.ts";
 import type { RoleBlobs } from "../../containerizer/images/spec.ts";
-import { type Poster, refusalOf } from "./poster.ts";
+import { type Poster, postErrorText, refusalOf } from "./poster.ts";
 
 /** For one part, which allows for 14 kB/s. */
 const TIMEOUT_MS = 600_000;
@@ -50,7 +50,7 @@ async function get(
     if (error.code === "REFUSED") return err(error.why);
     const isFinal = error.code === "STATUS" && error.status < 500 && error.status !== 429;
     if (isFinal || attempt === PAUSES_MS.length) {
-      const why = error.code === "STATUS" ? `HTTP ${error.status}` : error.errno;
+      const why = postErrorText(error);
       const message = refusalOf(got)?.message?.replace(/\.$/, "");
       return err(message ?? `the download from the control plane failed (${why})`);
     }

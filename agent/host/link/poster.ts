@@ -173,3 +173,9 @@ export function isUnauthenticated(posted: Result<unknown, PostError>): boolean {
   if (posted.ok || posted.error.code !== "STATUS") return false;
   return posted.error.status === 401 && refusalOf(posted) !== undefined;
 }
+
+/** A clause that says why a request has failed. */
+export function postErrorText(error: PostError): string {
+  if (error.code === "STATUS") return limitBehind(error)?.text ?? `status ${error.status}`;
+  return error.code === "REFUSED" ? error.why : error.errno;
+}

@@ -20,8 +20,8 @@ test(
     const TMPDIR = newFolder();
     const { out } = await succeed(rimrock(["demo", "sharing"], { env: { TMPDIR } }));
     const text = out.join("\n");
-    expect(text).toMatch(/^1\. Role batch.*^2\. Role science.*^3\. .* preempted and queued/ms);
-    expect(text).toMatch(/^4\. Role ml.*ml has 4 CPUs and batch has 2: shares of 2 to 1/ms);
+    expect(text).toMatch(/^1\. Team batch.*^2\. Team science.*^3\. .* preempted and queued/ms);
+    expect(text).toMatch(/^4\. Team ml.*ml has 4 CPUs and batch has 2: shares of 2 to 1/ms);
     expect(out.filter((line) => line.startsWith("100% |"))).toEqual([
       expect.stringMatching(/░.*█.*░.*#.*▒/),
     ]);

@@ -24,7 +24,7 @@ test("the alert follows after 10 min despite a restart, and ends with the shortf
   cluster.master.restart();
   expect([await alerts(), await reported()]).toEqual([[], []]);
   await cluster.advance("2min");
-  expect(await cluster.cli("status").catch(String)).toContain("Role lab is below its fair share");
+  expect(await cluster.cli("status").catch(String)).toContain("Team lab is below its fair share");
   expect((await reported())[0].message).toMatch(/uses 0 of a fair share of 4 .*--reclaim-after/);
   await cluster.cli("role preemptible hog=1s");
   await cluster.cli("policy set drf --reclaim-after 10s");

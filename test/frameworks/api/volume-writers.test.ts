@@ -68,11 +68,11 @@ test("an operator's new service does not get a tenant's volume, even a kept one"
   const token = await it.cluster.token({ kind: "framework", principal: "ann", roles: ["team"] });
   const service = (id, cmd = id) => app(id, { cmd, volumes, role: "team" });
   await it.run("deploy -", { input: service("notes"), environment: { RIMROCK_TOKEN: token } });
-  expect((await it.deploy(service("payroll"))).err).toContain("with another principal");
+  expect((await it.deploy(service("payroll"))).err).toContain("with another user");
   await it.deploy(service("notes", "edited"));
   expect(it.running()).toEqual(["edited"]);
   await it.run("delete notes");
-  expect((await it.deploy(service("payroll"))).err).toContain("with another principal");
+  expect((await it.deploy(service("payroll"))).err).toContain("with another user");
 });
 
 test("another framework cannot change an agent's records of volumes", async () => {

@@ -171,7 +171,7 @@ test("a pending task names its role's quota limit, which the offers do not show"
   const argv = ["--cpus", "2", "--role", "team", "--", "true"];
   const { cli, until, exitCode } = runOn(argv, {}, cluster);
   await until(() => cli.err.includes("quota"));
-  expect(cli.err).toContain("the role 'team' has a quota limit of cpus=1");
+  expect(cli.err).toContain("the team 'team' has a quota limit of cpus=1");
   cli.interrupt();
   expect(await exitCode()).toBe(130);
 });

@@ -15,6 +15,7 @@ import { countedSizeOf, wantsGpus } from "../facts/gpus.ts";
 import { holdsResources } from "../facts/task.ts";
 import { type Branch, feasibleClaims } from "../share/fair-shares.ts";
 import { fairSharesOf } from "../share/reclaim.ts";
+import { fairShareOf } from "../share/report.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { reclaimAdvice } from "./share-reason.ts";
@@ -67,7 +68,10 @@ function shortfallOf(
   );
   if (rivals.length === 0 || !meetsRival(state, claim, rivals)) return undefined;
   const [kind = "cpus"] = kinds;
-  const share = formatResource(kind, shareOf(kind).effective / 1_000);
+  const share = formatResource(
+    kind,
+    quantityOf(fairShareOf(state, own, [...parents, own]), kind) / 1_000,
+  );
   return `It uses ${formatAmount(kind, useOf(kind) / 1_000)} of a fair share of ${share}, and has work waiting. ${reclaimAdvice(state)}`;
 }
 

@@ -109,7 +109,11 @@ type Division = { pools: readonly Pool[]; tops: ReadonlyMap<string, ReadonlyMap<
 const divided = new WeakMap<FairShares, Division>();
 
 /** `branches` lead from the top-level role down to `own`. */
-function fairShareOf(state: MasterState, own: Branch, branches: readonly Branch[]): Quantities {
+export function fairShareOf(
+  state: MasterState,
+  own: Branch,
+  branches: readonly Branch[],
+): Quantities {
   const fairShares = fairSharesOf(state);
   const { pools, tops } = divided.get(fairShares) ?? divideMachines(state);
   divided.set(fairShares, { pools, tops });
