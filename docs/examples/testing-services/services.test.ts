@@ -9,7 +9,7 @@ beforeEach(async () => {
     agents: { a1: "cpus:2;mem:4096", a2: "cpus:2;mem:4096" },
     now: "2026-03-02T00:00:00Z",
   });
-  await cluster.cli("secret set db-password --role prod", { input: "example" });
+  await cluster.cli("secret set db-password --team prod", { input: "example" });
 });
 afterEach(() => cluster.close());
 
@@ -46,7 +46,7 @@ test("the report survives two failed attempts", async () => {
 });
 
 test("batch work stays within its quota", async () => {
-  await cluster.cli("quota set batch --limit cpus=3");
+  await cluster.cli("team set batch --limit cpus=3");
   await cluster.operator.runs.create({ name: "crunch", role: "batch", instances: 4, cpus: 1, command: "./crunch" });
   await cluster.advance("1h");
 
@@ -56,7 +56,7 @@ test("batch work stays within its quota", async () => {
 
 test("production takes its guarantee back from batch work", async () => {
   await cluster.cli("quota set prod --guarantee cpus=2 --lend");
-  await cluster.cli("role preemptible batch=30s");
+  await cluster.cli("team set batch --preemptible 30s");
   await cluster.operator.runs.create({ name: "crunch", role: "batch", instances: 4, cpus: 1, command: "./crunch" });
   await cluster.until(() => running("./crunch").length === 4);
 
