@@ -25,6 +25,15 @@ test("a replaced scheduler does not come back to tear down its successor", async
   expect(proxy.callsOf("SUBSCRIBE")).toHaveLength(1);
 });
 
+test("a scheduler that has left the loop does not tear down a later successor", async () => {
+  const { cluster, scheduler, controller, failed, proxy } = await subscribed();
+  controller.abort();
+  await cluster.wait(failed);
+  await subscribed({ framework: { ...FRAMEWORK, id: { value: scheduler.frameworkId } } }, cluster);
+  await expect(cluster.wait(scheduler.teardown())).rejects.toMatchObject({ code: "FAILED_OVER" });
+  expect(proxy.callsOf("SUBSCRIBE")).toHaveLength(1);
+});
+
 test("an unknown field gets one warning, and the task still runs", async () => {
   const warn = vi.spyOn(console, "warn").mockImplementation(() => {});
   const { launch, reported } = await subscribed();

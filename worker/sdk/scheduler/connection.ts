@@ -78,6 +78,7 @@ export class Connection {
   #storedId: string | undefined;
   #tookOver = false;
   #live: LiveStream | undefined;
+  #lastLive: LiveStream | undefined;
   #running = false;
   #wasLeft = false;
   /** True once SUBSCRIBED came: what follows is a resumption. */
@@ -143,8 +144,19 @@ export class Connection {
     return end;
   }
 
-  /** Sends one call on a stream of its own, after `run` has ended. Connects only once. */
+  /** Sends one call after `run` has ended, unless a successor is connected. Connects only once. */
   async alone(call: SchedulerCall, options: CallOptions): Promise<void> {
+    // Subscribing would displace a successor, which the response to the old stream's ID reveals.
+    try {
+      const last = this.#lastLive;
+      if (last) return await this.#post({ ...last, batches: undefined }, call, options);
+    } catch (error) {
+      if (!SchedulerError.is(error, "NOT_SUBSCRIBED")) throw error;
+      if (error.status === 400 && SchedulerError.is(error.cause, "NOT_SUBSCRIBED")) {
+        const message = `${call.type} was not sent: another scheduler has taken over the framework`;
+        throw new SchedulerError("FAILED_OVER", message, { cause: error });
+      }
+    }
     const abort = new AbortController();
     const sink: Sink = { event: async () => {}, lost: (error) => abort.abort(error) };
     const running = this.run(sink, abort.signal);
@@ -364,6 +376,7 @@ export class Connection {
     this.#storedId = undefined;
     this.#wasSubscribed = true;
     this.#live = live;
+    this.#lastLive = live;
     for (const waiter of this.#waiters) waiter.resolve(live);
   }
 

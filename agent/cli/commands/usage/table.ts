@@ -64,7 +64,9 @@ export function usageColumns(
   ].map(([head, cell]): Column<string> => [head, (line) => numberText(cell(line))]);
   return Object.fromEntries(
     [...labelColumns(by), ...numbers].map(([head, cell]) => [
-      printable(head).toUpperCase().replaceAll("_", " "),
+      printable(head === "role" ? "team" : head)
+        .toUpperCase()
+        .replaceAll("_", " "),
       cell,
     ]),
   );

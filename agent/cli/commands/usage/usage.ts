@@ -16,13 +16,16 @@ import { csvText } from "../../toolkit/terminal/csv.ts";
 import { alignColumns, printable, printJson, warn } from "../../toolkit/terminal/print.ts";
 import { usageColumns, usageCsv, usageLines } from "./table.ts";
 
+/** The API, JSON and CSV call a team a role. */
+const DIMENSIONS = usageDimensions.map((it) => (it === "role" ? "team" : it)).join(", ");
+
 export const usage = defineList({
   name: "usage",
   changedBy: ["usage"],
-  summary: "Report resource usage and cost by role, user, framework or agent",
+  summary: "Report resource usage and cost by team, user, framework or agent",
   description: `Shows the resources allocated to tasks and executors, and their measured usage (the USED
 columns), in CPU-hours, GB-hours and GPU-hours. The time range is rounded outward to whole
-hours, and days are in UTC. A user is the principal that saved a service, job or run, or that of
+hours, and days are in UTC. A user is the identity that saved a service, job or run, or that of
 a framework. If RIMROCK_PRICES is set on the master, each row also shows the cost of the
 allocated resources.
 
@@ -35,7 +38,7 @@ of hours and GB.`,
     by: {
       kind: "texts",
       placeholder: "FIELD,...",
-      help: `group by ${usageDimensions.join(", ")} (default: role)`,
+      help: `sum by ${DIMENSIONS} (default: team)`,
     },
     since: {
       kind: "text",
@@ -55,7 +58,7 @@ of hours and GB.`,
     csv: { kind: "switch", help: "print CSV" },
   },
   examples: [
-    "rimrock usage --by role --since 7d --csv",
+    "rimrock usage --by team --since 7d --csv",
     "rimrock usage --by user --team physics",
     "rimrock usage --by day,framework --team web",
     "rimrock usage --since 2026-03-01 --until 2026-04-01",
@@ -109,8 +112,8 @@ function dimensionsIn(given: readonly string[]): readonly UsageDimension[] {
   if (names.size === 0) return ["role"];
   return [...names].map(
     (name) =>
-      usageDimensions.find((known) => known === name) ??
-      failUsage(`--by must be one or more of ${usageDimensions.join(", ")}, not "${name}"`),
+      usageDimensions.find((known) => known === (name === "team" ? "role" : name)) ??
+      failUsage(`--by must be one or more of ${DIMENSIONS}, not "${name}"`),
   );
 }
 
