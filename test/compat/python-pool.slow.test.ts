@@ -49,6 +49,10 @@ describe.skipIf(needs.missing)(needs.title("a Python executor"), () => {
     await run("shared_objects");
   });
 
+  test("runs the initializer before a call's globals load, and not again for each call", async () => {
+    await run("initializer_order");
+  });
+
   test("sends the local modules that calls import, and reports an edit until its reload", async () => {
     await run("modules");
   });

@@ -190,7 +190,7 @@ test("other roles neither start the machines of a fleet with roles nor keep them
   await site.submit(600, { role: "guests", instances: 500 });
   await site.cluster.advance("3min");
   expect(site.starts()).toBe(0);
-  expect(await site.reasons()).toContain("Fleet cloud does not allow the role guests.");
+  expect(await site.reasons()).toContain("Fleet cloud does not allow the team guests.");
   await site.submit(200, { role: "lab/a", cpus: 3, constraints: [["fleet", "IS", "cloud"]] });
   await site.cluster.advance("12min");
   const elsewhere = site.cluster.ran().filter(({ agent }) => agent !== "fixed");

@@ -93,13 +93,13 @@ const share = defineCommand({
   name: "isolation share",
   summary: "Let teams write to the agents' shared directories under strict isolation",
   description: `Runs and jobs without an image in these teams can write to each agent's --shared-dirs. While any
-role can, every non-operator may run tasks only as the Unix user with the name of their principal,
-as "nobody", or as the users that the access list run_tasks allows. PARENT/% stands for all roles
+team can, every non-operator may run tasks only as the Unix user with their own user name,
+as "nobody", or as the users that the access list run_tasks allows. PARENT/% stands for all teams
 below PARENT.`,
-  operands: { kind: "words", placeholder: "ROLE..." },
+  operands: { kind: "words", placeholder: "TEAM..." },
   examples: ["rimrock isolation share physics biology"],
   run: async (_values, context) => {
-    const added = someOperands(context, "role");
+    const added = someOperands(context, "team");
     const code = await change(context, ({ sharing_roles = [] }) => ({
       share: { roles: [...sharing_roles, ...added] },
     }));
@@ -112,10 +112,10 @@ const unshare = defineCommand({
   name: "isolation unshare",
   summary: "Stop teams from writing to the agents' shared directories",
   description: "Running tasks keep their mounts until they end.",
-  operands: { kind: "words", placeholder: "ROLE..." },
+  operands: { kind: "words", placeholder: "TEAM..." },
   examples: ["rimrock isolation unshare biology"],
   run: (_values, context) => {
-    const removed = someOperands(context, "role");
+    const removed = someOperands(context, "team");
     return change(context, ({ sharing_roles: known = [] }) => {
       const unknown = removed.find((role) => !known.includes(role));
       if (unknown) fail(`${unknown} has no shared directories; see: rimrock isolation show`);

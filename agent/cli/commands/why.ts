@@ -170,8 +170,8 @@ framework (scheduler) that supports every feature.`,
   flags: {
     role: {
       kind: "text",
-      placeholder: "ROLE",
-      help: "apply this role's quota, and count the resources reserved for it",
+      placeholder: "TEAM",
+      help: "apply this team's quota, and count the resources reserved for it",
     },
     framework: {
       kind: "text",
@@ -198,11 +198,11 @@ const whyAgent = defineCommand({
   name: "why agent",
   summary: "Explain why an agent's resources are or are not offered to each framework",
   flags: {
-    role: { kind: "text", placeholder: "ROLE", help: "check only this role and its subroles" },
+    role: { kind: "text", placeholder: "TEAM", help: "check only this team and its subteams" },
     framework: { kind: "text", placeholder: "FRAMEWORK", help: "check only this framework" },
   },
   operands: { kind: "words", placeholder: "AGENT" },
-  examples: ["rimrock why agent S1", "rimrock why agent node-7.example --role batch"],
+  examples: ["rimrock why agent S1", "rimrock why agent node-7.example --team batch"],
   run: async ({ role, framework }, context) => {
     const agent = oneOperand(context, "specify one agent by hostname or ID");
     return printWhy({ agent, role, framework }, context);

@@ -255,6 +255,39 @@ def shared_objects():
             result(fail_with, lambda: ModuleNotFoundError(name="absent"))
 
 
+config = {"train": {}, "test": {}}
+train, test = config["train"], config["test"]
+sample = [1]
+
+
+class Late:
+    """It can be unpickled only after the initializer has run."""
+
+    def __reduce__(self):
+        return os.getenv, ("PREPARED",)
+
+
+late = Late()
+
+
+def configure():
+    os.environ["PREPARED"] = "yes"
+    train["size"] = len(sample)
+
+
+def initializer_order():
+    global sample
+    with executor(max_workers=1, initializer=configure, max_tasks_per_child=1) as pool:
+        del sample
+        assert pool.submit(lambda: late).result() == "yes"
+        assert pool.submit(lambda: config["train"] is train and train).result() == {"size": 1}
+        assert pool.submit(lambda: config["train"]).result() == {"size": 1}
+    sample = [1]
+    with executor(max_workers=1, initializer=configure) as pool:
+        calls = [lambda: (config, train, os.getpid()), lambda: (config, test, os.getpid())]
+        assert len({pool.submit(it).result()[2] for it in calls * 4}) <= 2
+
+
 def modules():
     """The edits come before a worker starts, so it must use what the calls bring."""
     folder = Path(tempfile.mkdtemp())

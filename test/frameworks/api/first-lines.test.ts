@@ -204,7 +204,7 @@ test("a service that keeps crashing says that first, also while it waits for roo
   await cluster.advance(7_000);
   await crash();
   await cluster.advance(20_000);
-  expect(await rimrock("service list")).toMatch(/running .* It keeps crashing \(3 times/);
+  expect(await rimrock("service list")).toMatch(/failing .* It keeps crashing \(3 times/);
 });
 
 test("a service still keeps crashing just after a long wait for its next start", async () => {
@@ -220,7 +220,7 @@ test("a service still keeps crashing just after a long wait for its next start",
   await cluster.advance(90_000);
   onLaunch(task());
   await cluster.advance(5_000);
-  expect(await rimrock("why service /it")).toContain("Service /it keeps failing");
+  expect(await rimrock("why service /it")).toContain("/it is failing reason It keeps crashing");
   await cluster.advance(60_000);
   expect(await rimrock("why service /it")).toContain("no problems found");
 });

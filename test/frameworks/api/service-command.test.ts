@@ -84,7 +84,7 @@ describe("a plan", () => {
     expect(await planOf({ ...web, cmd: "new" })).toContain("keeping at least 1 running");
     const rimrock = { whenFull: "borrow" };
     expect(await planOf({ ...web, cmd: "new", rimrock })).toMatch(
-      /update would stall.*role 'team'/,
+      /update would stall.*team 'team'/,
     );
     const upgradeStrategy = { minimumHealthCapacity: 0.5, maximumOverCapacity: 0 };
     expect(await planOf({ ...web, cmd: "new", upgradeStrategy })).not.toContain("wait");

@@ -128,7 +128,9 @@ test("status drops the crashes of a service that is healthy again", async () => 
   const { cluster, deploy, rimrock, crash } = await openCluster();
   await deploy(app("web"));
   for (let round = 0; round < 3; round++) await crash("web");
-  expect((await rimrock("status")).out).toContain("Service /web crashed 3 times");
+  expect((await rimrock("status")).out).toContain(
+    "/web is failing\n    It keeps crashing (3 times",
+  );
   await cluster.advance(60_000);
   expect((await rimrock("status")).out).toMatch(
     /^Nothing needs attention.*^services +1 running$/ms,
@@ -142,7 +144,9 @@ test("status keeps a service that crashes every few minutes, until it misses a c
     await crash("web");
     await cluster.advance(120_000);
   }
-  expect((await rimrock("status")).out).toContain("Service /web crashed 3 times");
+  expect((await rimrock("status")).out).toContain(
+    "/web is failing\n    It keeps crashing (3 times",
+  );
   await cluster.advance(70_000);
   expect((await rimrock("status")).out).toMatch(/^Nothing needs attention/);
 });

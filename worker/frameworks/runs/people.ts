@@ -66,7 +66,7 @@ export function overLimitText(role: string, over: OverLimit): string {
       return (
         `It needs more than ${each}; ask for less, or raise the limit. ` +
         `The run cannot start: it needs ${amount(over.needed)} at once, more than ${limit}. ` +
-        "Submit a smaller run, or ask an operator to raise the limit with `rimrock team set`."
+        "Submit a smaller run, or ask an operator to raise the limit with `rimrock team set TEAM --person-limit KIND=AMOUNT`."
       );
     case "AT_LIMIT":
       return (

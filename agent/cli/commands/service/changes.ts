@@ -257,7 +257,7 @@ export const transfer = defineCommand({
   name: "service transfer",
   summary: "Hand a project or a service over to another user, such as CI",
   description: `The user becomes the owner of the services and their volumes, and may use the secrets that
-they name. Nothing restarts, and the services keep their role. Only an operator can do this.
+they name. Nothing restarts, and the services keep their team. Only an operator can do this.
 Tasks run with the rights of whoever deployed them, until the new owner changes their service.`,
   flags: { to: { kind: "text", placeholder: "USER", help: "the new owner" } },
   operands: serviceOperand,

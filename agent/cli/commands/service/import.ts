@@ -16,7 +16,7 @@ If some definitions cannot be imported, the command lists them with the reason, 
 rest and exits with 1. It is safe to run the command again.`,
   flags: {
     group: { kind: "text", placeholder: "GROUP", help: "import only this group or service" },
-    role: { kind: "text", placeholder: "ROLE", help: "run the imported services in this role" },
+    role: { kind: "text", placeholder: "TEAM", help: "run the imported services in this team" },
     suspended: { kind: "switch", help: "import the services with 0 instances" },
     replace: { kind: "switch", help: "overwrite existing services whose definitions differ" },
     ...changeFlags,

@@ -73,7 +73,11 @@ export const sshare: Tool = {
       operator.runs.people().catch(orIfRefused({ people: [] })),
       operator.records
         .usage({ by: ["role", "user"], limit: USAGE_PAGE_MAX })
-        .catch(orIfRefused({ usage: undefined })),
+        // Tools check their accounts with this command, also while the history database is down.
+        .catch((error: unknown) => {
+          if (!SchedulerError.is(error)) throw error;
+          return { usage: undefined };
+        }),
     ]);
     const roles = get_roles?.roles ?? [];
     const users = items("users") ?? (given.has("all") ? undefined : [username]);
@@ -105,7 +109,7 @@ function orIfRefused<T>(empty: T): (error: unknown) => T {
   };
 }
 
-/** Undefined: the caller may not read the usage. */
+/** Undefined: the usage cannot be read. */
 type Usage = readonly UsageGroup[] | undefined;
 
 function cpuSecondsOf(usage: Usage, counts: (group: UsageGroup) => boolean): number | undefined {

@@ -61,8 +61,6 @@ const OWN_VERBS: Readonly<Record<string, string>> = {
   "agent create": "token create --kind join",
   "agent delete": "agent retire",
   "team create": "team set",
-  "quota create": "quota set",
-  "issuer create": "issuer set",
   "maintenance create": "maintenance schedule",
   "maintenance delete": "maintenance cancel",
   "framework delete": "framework teardown",

@@ -49,6 +49,10 @@ const ADVICE: ReadonlyMap<string, string> = new Map(
     rollout:
       'Use "rimrock service wait", "rimrock service versions", "rimrock service rollback" or ' +
       '"rimrock service restart".',
+    "quota create": 'To set a guarantee or a limit, run "rimrock team set NAME".',
+    "issuer create": 'To add an issuer, or replace all its rules, run "rimrock issuer set NAME".',
+    "team delete":
+      'A team is listed only while it has work or settings. To clear a setting, run "rimrock team set NAME --limit off".',
     "fleet create": 'Describe the fleet in a file, and run "rimrock fleet serve FILE".',
     "service validate": VALIDATE,
     "service edit": EDIT,

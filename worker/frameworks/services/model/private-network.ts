@@ -83,7 +83,7 @@ export function* privateNetworkProblems(spec: RunSpec): Problems {
     return;
   }
   if (spec.networks[0]?.project)
-    yield ["/networks", "cannot name a project: a service joins the network of its own"];
+    yield ["/networks", "cannot name a project: a service joins the network of its own project"];
   if (hasCustomExecutor(spec))
     yield ["/executor", `cannot join ${PRIVATE_NETWORK}; remove it, or use bridge mode`];
   if (routesOf(spec).some(({ port }) => !isRoutablePort(spec, port)))

@@ -13,7 +13,15 @@ from types import FunctionType
 from typing import Any
 from uuid import uuid4
 
-from ._pool_globals import PARTS_FOLDER, Program, Row, Stale, Wire, main_globals
+from ._pool_globals import (
+    PARTS_FOLDER,
+    Program,
+    Row,
+    Stale,
+    Wire,
+    main_globals,
+    rows_for_initializer,
+)
 from ._pool_parts import LARGE_BYTES, Segments, Writes, key_of
 
 #: In the sandbox.
@@ -47,10 +55,11 @@ class _Caller:
         self._parts_folder, self._program = sandbox / PARTS_FOLDER, Program(sandbox)
 
     def initialize(self, initializer: list[Wire], newer: list[Row]) -> str | None:
-        """The first call's rows replace the initializer's. Returns the traceback of a failure."""
+        """`newer` are the first call's rows. Returns the traceback of a failure."""
         function, arguments = initializer
         own = [*function[1], *arguments[1]]
-        _, failure = self.outcome(function[0], arguments[0], own + newer, keeps_result=False)
+        rows = rows_for_initializer(own, newer)
+        _, failure = self.outcome(function[0], arguments[0], rows, keeps_result=False)
         self._program.note_initializer(own)
         return failure
 

@@ -145,6 +145,18 @@ class Program:
 _program: Program
 
 
+def rows_for_initializer(own: list[Row], newer: list[Row]) -> list[Row]:
+    """It gets the call's version of what both use. The rest may need what it is about to set up."""
+    # The program may have deleted what only the initializer needs.
+    newer = [row for row in newer if row[2]]
+    names = {row[0] for row in own}
+    common = [row for row in newer if row[0] in names]
+    # A changed definition or a joined pickle may need any of the call's other globals.
+    if all(row in own for row in common):
+        newer = [row for row in newer if row[0].startswith(MODULE_PREFIX)]
+    return own + newer
+
+
 class _Unpickler(pickle.Unpickler):
     def find_class(self, module: str, name: str) -> Any:
         # The package has another name on a worker.

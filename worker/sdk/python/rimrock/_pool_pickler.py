@@ -64,6 +64,8 @@ class Packer:
         self._lock = threading.RLock()
         self._modules: dict[str, tuple[LocalModule, _Entry] | None] = {}
         self._sent: set[str] = set()
+        # Globals that were pickled together stay together, or each call would load them again.
+        self._partners: dict[str, set[str]] = {}
         # Each has a shallow copy of its value, which shows most changes.
         self._large: dict[str, tuple[_Entry, list[object]]] = {}
         self._function: Pickled | None = None
@@ -90,7 +92,8 @@ class Packer:
             return Pickled((root.segments, ()), root.parts)
         pending = sorted(root.globals)
         for name in pending:
-            pending += sorted(self.entry(name, entries, ()).globals - set(pending))
+            partners = self._partners.get(name, set()) & main_globals().keys()
+            pending += sorted((self.entry(name, entries, ()).globals | partners) - set(pending))
         imported = sorted(root.modules.union(*(it.modules for it in entries.values())))
         holders = {**dict(self._local_modules(imported)), **entries, **self._joined(entries)}
         # What a definition needs was found after it, and must be loaded before its instances.
@@ -136,6 +139,7 @@ class Packer:
             cyclic = [name for name, it in entries.items() if it.definitions.intersection(names)]
             self._dump(entry.values, entry, dict(entries), (*names, *cyclic))
             joined.update(dict.fromkeys(names, entry))
+        self._partners.update({name: set(group) for group in groups for name in group})
         return joined
 
     def _dump(
