@@ -158,7 +158,9 @@ describe("the calendar", () => {
       },
     ];
     expect(planVerdict(planOf(windows, {}), 0)).toBe("The next maintenance starts in 60 s");
-    expect(planVerdict(planOf(windows, {}), 60_000)).toBe("1 machine is due for maintenance");
+    expect(planVerdict(planOf(windows, {}), 60_000)).toBe(
+      "1 machine is in a maintenance window, but still up",
+    );
     expect(planVerdict(planOf(windows, { down_machines: [{ hostname: "a" }] }), 0)).toBe(
       "1 machine is down for maintenance",
     );
@@ -183,6 +185,6 @@ test("a machine joins a deployment through the installer, and a local cluster wi
 
 test("the agents' verdict puts the worst first, and leaves out those that are gone", () => {
   expect(agentsVerdict({ ACTIVE: 3, DRAINING: 2, UNREACHABLE: 1, GONE: 9 })).toBe(
-    "6 agents: 1 unreachable, 2 draining",
+    "6 machines: 1 unreachable, 2 draining",
   );
 });

@@ -18,7 +18,7 @@ test("the feed tells a deployment from scaling, and has nothing about frameworks
   expect(linesOf(json)).toEqual([
     "/web was scaled to 3 instances",
     "/web was deployed (Version 1, 1 instance)",
-    "2 agents joined (agent-1, agent-2)",
+    "2 machines joined (agent-1, agent-2)",
   ]);
 });
 

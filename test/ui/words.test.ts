@@ -1,4 +1,4 @@
-/** The web UI's own text uses a newcomer's words. Sentences from the master are not checked here. */
+/** The web UI's own text uses a newcomer's words. The master's sentences are not checked. */
 import { readdirSync, readFileSync } from "node:fs";
 import { transformSync } from "esbuild";
 import { expect, test } from "vitest";

@@ -13,7 +13,7 @@ export const journeys: Journeys = {
     await visit("fleets");
     await page.getByText("docs/guides/fleets.md").waitFor();
     await inspect("fleets-none");
-    const sidebar = page.getByRole("navigation", { name: "Pages" });
+    const sidebar = page.getByRole("navigation", { name: "Pages", exact: true });
     expect(await sidebar.evaluate((it) => it.scrollHeight - it.clientHeight)).toBe(0);
 
     const agent = await scene.addAgent("rack-1", "north");

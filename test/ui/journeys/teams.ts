@@ -145,7 +145,7 @@ export const journeys: Journeys = {
     await fill("Priority", "3");
     await page.getByLabel("Lend the unused").check();
     await fill("Preemption notice", "1m");
-    await page.getByRole("row", { name: /Preemptible no yes.*1 min/ }).waitFor();
+    await page.getByRole("row", { name: /Preemptible no yes.*60 s/ }).waitFor();
     expect(await settings()).toBeUndefined();
     await inspect("team-settings");
     await button("Save").click();

@@ -45,7 +45,7 @@ export function planVerdict(plan: readonly PlannedWindow[], nowMs: number): stri
   const subject = ({ length }: readonly PlannedMachine[]) =>
     formatCount(length, "machine is", "machines are");
   if (down.length > 0) return `${subject(down)} down for maintenance`;
-  if (due.length > 0) return `${subject(due)} ready for maintenance`;
+  if (due.length > 0) return `${subject(due)} in a maintenance window, but still up`;
   return `The next maintenance starts ${formatAge(next.startMs, nowMs)}`;
 }
 

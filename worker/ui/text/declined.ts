@@ -8,8 +8,7 @@ export function declinedText(filters: ListedFramework["filters"]): string {
   const parts = roles
     .filter(([, count]) => count > 0)
     .map(
-      ([role, count]) =>
-        formatCount(count, "machine") + (roles.length > 1 ? ` in role ${role}` : ""),
+      ([role, count]) => formatCount(count, "agent") + (roles.length > 1 ? ` in role ${role}` : ""),
     );
   return parts.join(", ") || "none";
 }

@@ -117,7 +117,7 @@ function changeOf(group: Group, counted: string): Change | undefined {
     const distinct = [...new Set(names)].sort();
     if (distinct.length === 1)
       return { ...change, count: 1, lead: "Machine", subject: event.agent.hostname };
-    const subject = `${counted.replace(/[\d,]+/, formatNumber(distinct.length))} agents`;
+    const subject = `${counted.replace(/[\d,]+/, formatNumber(distinct.length))} machines`;
     return { ...change, subject, detail: distinct.join(", ") };
   }
   if ("task" in event) {

@@ -33,7 +33,7 @@ export function WindowSection({ window, anchor, names }: WindowProps) {
   const actions = machineActions(window);
   useActions(actions);
   const isOver = durationMs !== undefined && startMs + durationMs < nowMs;
-  const word = startMs > nowMs ? "scheduled" : "ready to start";
+  const word = startMs > nowMs ? "scheduled" : "window open";
   const columns: Column<PlannedMachine>[] = [
     {
       head: "Machine",
