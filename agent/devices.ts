@@ -13,6 +13,7 @@ import {
 import { DISK_PRESSURE_ATTRIBUTE } from "../worker/protocol/records/agent-state.ts";
 import {
   faultAttributes,
+  MACHINE_FAULTS,
   type MachineFault,
   type MachineFaults,
 } from "../worker/protocol/records/machine-faults.ts";
@@ -20,6 +21,7 @@ import type * as mesos from "../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../worker/std/result.ts";
 import { DevicePool } from "./containerizer/devices/pool.ts";
 import { AMD_KIND, gpuId } from "./containerizer/devices/spec.ts";
+import { ignoreErrors, readIfReadable, replacePrivate } from "./containerizer/host/files.ts";
 import type { Log } from "./host/log.ts";
 import type { WorkDirectory } from "./host/work-directory.ts";
 import { awaitCdiRefresh } from "./machine-resources/cdi-refresh.ts";
@@ -32,6 +34,9 @@ const FAILURES_LENGTH_MAX = 2_000;
 
 export class AgentDevices {
   readonly pool: DevicePool;
+  /** The previous process's faults. Registering without them would end their alerts. */
+  readonly inheritedFaults: MachineFaults;
+  readonly #faultFile: string;
   readonly #config: Config;
   readonly #monitor: GpuMonitor;
   readonly #log: Log;
@@ -43,7 +48,7 @@ export class AgentDevices {
   #base: mesos.AgentInfo = { hostname: "" };
   #described: mesos.AgentInfo | undefined;
   #diskPressure: number | undefined;
-  #faults: MachineFaults = {};
+  #faults: MachineFaults;
   #onChange: ((info: mesos.AgentInfo) => void) | undefined;
 
   constructor(config: Config, { metaDirectory, runtimeDirectory }: WorkDirectory, log: Log) {
@@ -62,6 +67,9 @@ export class AgentDevices {
     this.#config = config;
     this.#log = log;
     this.#isFirstStart = !existsSync(join(metaDirectory, "agent-info.json"));
+    this.#faultFile = join(metaDirectory, "faults.json");
+    this.inheritedFaults = readFaults(this.#faultFile);
+    this.#faults = this.inheritedFaults;
   }
 
   get mayHaveGpus(): boolean {
@@ -142,6 +150,8 @@ export class AgentDevices {
     if (why === this.#faults[fault]) return;
     this.#faults = { ...this.#faults, [fault]: why };
     this.#log(why ? `${fault} fault: ${why}` : `the ${fault} fault has ended`);
+    if (!replacePrivate(this.#faultFile, JSON.stringify(this.#faults), ".new").ok)
+      this.#log(`cannot write ${this.#faultFile}`);
     this.#announce();
   }
 
@@ -220,4 +230,13 @@ export class AgentDevices {
       ...faultAttributes(this.#faults),
     ];
   }
+}
+
+/** A missing or torn file has no faults: the checks find them again. */
+function readFaults(file: string): MachineFaults {
+  const stored: Readonly<Record<string, unknown>> | null | undefined = ignoreErrors(() =>
+    JSON.parse(readIfReadable(file) ?? "{}"),
+  );
+  const known = MACHINE_FAULTS.filter((fault) => typeof stored?.[fault] === "string");
+  return Object.fromEntries(known.map((fault) => [fault, stored?.[fault]]));
 }

@@ -34,6 +34,8 @@ interface Parts extends Omit<Setup, "outward" | "counters"> {
   submit(input: Input): void;
 }
 
+/** After a restart, the checks of ports and clock get so many rounds to find a fault again. */
+const RECHECK_ROUNDS = 6;
 const PORTS_NAMED = 3;
 const PORT_ADVICE = "The agent keeps trying. To see what has the port, run there: ss -lntup";
 
@@ -119,18 +121,22 @@ export function startRepairs(given: Omit<Parts, "publisher">, publisher: Publish
 }
 
 /** Returns one round of reporting the faults with which the machine still runs tasks. */
-function faultReports(parts: Parts): () => Promise<void> {
+export function faultReports(parts: Parts): () => Promise<void> {
   const { state, devices, gateway, publisher, clockWatch } = parts;
-  const expiry = watchExpiry(parts);
+  const expiry = watchExpiry(parts, parts.router && devices.inheritedFaults.certificate);
   let hadLostPorts = false;
+  let registeredRounds = 0;
   return async () => {
+    // The clock's check needs a response from the control plane.
+    if (state.link.state !== "UNREGISTERED") registeredRounds++;
+    const inherited = registeredRounds < RECHECK_ROUNDS ? devices.inheritedFaults : {};
     const lost = [...gateway.lostPorts, ...publisher.lostPorts];
     // The next round of repairs may still open them.
     const isLasting = hadLostPorts && lost.length > 0;
     hadLostPorts = lost.length > 0;
     const ports = `${lost.slice(0, PORTS_NAMED).join(" ")} ${PORT_ADVICE}`;
-    devices.setFault("port", isLasting ? ports : undefined);
-    devices.setFault("clock", clockWatch.fault(Date.now()));
+    devices.setFault("port", isLasting ? ports : inherited.port);
+    devices.setFault("clock", clockWatch.fault(Date.now()) ?? inherited.clock);
     const caddy = [...(parts.router ? state.run.values() : [])].find(
       ({ taskId, frameworkId }) => taskId.startsWith(TASK_PREFIX) && isServices(state, frameworkId),
     );

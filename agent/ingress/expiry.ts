@@ -28,11 +28,15 @@ interface Parts {
   readonly work: { readonly path: string };
 }
 
-/** Returns a function that gives the fault's text. That throws disk errors. */
-export function watchExpiry({ state, endpoints, work }: Parts) {
+/**
+ * Returns a function that gives the fault's text. That throws disk errors. `inherited` is the fault
+ * from before the agent's restart, which stands until a check is possible.
+ */
+export function watchExpiry({ state, endpoints, work }: Parts, inherited?: string) {
   let storage: CaddyStorage | undefined;
   let last: { readonly atMs: number; readonly fault: string | undefined } | undefined;
   return (caddy: RunRow | undefined, nowMs: number): string | undefined => {
+    if (inherited) last ??= { atMs: nowMs - EVERY_MS, fault: inherited };
     if (last && Math.abs(nowMs - last.atMs) < EVERY_MS) return last.fault;
     const task = caddy && taskInfo(state, caddy);
     const [volume] = task ? volumesOfTask(task).map((it) => volumePath(work.path, it)) : [];
