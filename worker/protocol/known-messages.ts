@@ -26,6 +26,12 @@ export const KNOWN = {
 
 export const REBOOTED_MESSAGE = `${KNOWN.rebooted} while the container was running`;
 
+/** The secret that a task could not get. `text` is the master's part of the message. */
+export function missingSecretOf(message = ""): { name: string; text: string } | undefined {
+  const [text, name] = /Secret '([^'\s]+)' does not exist.*/.exec(message) ?? [];
+  return text && name ? { name, text } : undefined;
+}
+
 export function roleDeniedText(role: string): string {
   return `${KNOWN.notAuthorized} to use the role '${role}'.`;
 }

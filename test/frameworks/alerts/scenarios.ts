@@ -24,6 +24,8 @@ const APART = {
     ["hostname", "LIKE", "north|south"],
   ],
 };
+const PW = { secrets: { pw: { source: "pw" } }, env: { P: { secret: "pw" } } };
+const LACKS = { ...PW, retries: 0, schedule: "* * * * *" };
 const NEVER = "0 0 29 2 *";
 const times = (count, make) => Array.from({ length: count }, (_, at) => make(at));
 const setAll = (name, isHealthy) => (it) =>
@@ -349,6 +351,10 @@ export const SCENARIOS = {
   "job.stuck": {
     inflict: async (it) => [await startJob(it), it.cutPower("north")],
     repair: (it) => it.agent("north").reconnect(),
+  },
+  "jobs.secret": {
+    inflict: (it) => it.rimrock("job create -", [job(LACKS, "a"), job(LACKS, "b")]),
+    repair: command("job delete a b -y"),
   },
   "jobs.more": {
     async inflict(it) {

@@ -280,6 +280,12 @@ export const PROBLEMS = {
     advice: JOB,
     alert: ["job", "its machine becomes unreachable"],
   },
+  "jobs.secret": {
+    severity: "failed",
+    sentence: "{work} cannot start without the secret '{name}': {ids}",
+    advice: ["List the secrets", "secret list"],
+    alert: ["job", "the first job of each team fails; runs send none"],
+  },
   "jobs.more": {
     severity: "waiting",
     sentence: "{jobs} attention",

@@ -8,25 +8,35 @@ import { formatCount, formatNumber } from "../../std/readable.ts";
 import type { Get } from "../get.ts";
 import { hasBuiltIn } from "./built-in.ts";
 import { type Concern, concern, type Findings } from "./concerns.ts";
+import { secretOf } from "./missing-secrets.ts";
 import { stuckDetails } from "./runs.ts";
 
 const NAMED = 10;
+/** Jobs that lack one secret share a line, so more than `NAMED` may fit. */
+const GROUPED = 200;
 
 export async function surveyJobs(get: Get, frameworks: ListPage<"frameworks">): Promise<Findings> {
   if (!(await hasBuiltIn(get, JOBS_FRAMEWORK, frameworks))) return { concerns: [], states: {} };
-  const [{ jobs, count, next }, { states }] = await Promise.all([
+  const [first, { states }] = await Promise.all([
     get("GET /jobs", { state: ["troubled"], limit: NAMED }),
     // The list of troubled jobs does not count the others.
     get("GET /jobs", { limit: 1 }),
   ]);
-  const named = jobs
+  const { jobs, count, next } =
+    first.next !== undefined && first.jobs.map(concernOf).some(secretOf)
+      ? await get("GET /jobs", { state: ["troubled"], limit: GROUPED })
+      : first;
+  const found = jobs
     .toSorted((a, b) => b.counts.failed_in_a_row - a.counts.failed_in_a_row)
     .map(concernOf);
-  if (next === undefined) return { concerns: named, states };
+  const lineOf = (it: Concern): string => secretOf(it)?.text ?? it.what;
+  const lines = [...new Set(found.map(lineOf))].slice(0, NAMED);
+  const named = found.filter((it) => lines.includes(lineOf(it)));
+  if (next === undefined && named.length === jobs.length) return { concerns: named, states };
   const more = count
-    ? formatCount(count - jobs.length, "more job needs", "more jobs need")
+    ? formatCount(count - named.length, "more job needs", "more jobs need")
     : "More jobs need";
-  const why = `Only the first ${jobs.length} are listed here`;
+  const why = `Only the first ${named.length} are listed here`;
   const rest = concern("jobs.more", { jobs: more }, { why, about: { kind: "jobs" } });
   return { concerns: [...named, rest], states };
 }

@@ -40,6 +40,7 @@ import { afterFullDisk, limitConcerns, surveyMachineFaults } from "./faults.ts";
 import { surveyFleets } from "./fleets.ts";
 import { GPUS_ALLOCATED_METRIC, surveyGpus } from "./gpus.ts";
 import { surveyJobs } from "./jobs.ts";
+import { groupedBySecret } from "./missing-secrets.ts";
 import { surveyRuns } from "./runs.ts";
 import { surveyServices } from "./services.ts";
 
@@ -114,7 +115,7 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
     at < EXPLAINED ? withReason(get, concern, note("why a framework gets no offers")) : concern;
   const known = [...(services?.concerns ?? []), ...(jobs?.concerns ?? [])];
   const ended = faulty.filter((task) => !isRunning(task));
-  const concerns = [
+  const concerns = groupedBySecret([
     ...agentConcerns(agents.agents, agents.count).concat(faults, machines),
     ...known,
     ...frameworkConcerns(lost, nowMs),
@@ -126,7 +127,7 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
     ...access,
     ...(await Promise.all(liveFrameworkConcerns(frameworks, metrics, nowMs).map(explained))),
     ...roleConcerns(roles.roles),
-  ];
+  ]);
   const used = new Set(services?.agentIds);
   concerns.sort((a, b) => rankOf(a, used) - rankOf(b, used));
   return {

@@ -3,7 +3,7 @@
 import { formatSpan } from "../../../std/readable.ts";
 import type { Announcement } from "../../core/contract.ts";
 import type { JobsTurn } from "./kinds.ts";
-import { ALARM_PAUSE_MS } from "./limits.ts";
+import { ALARM_PAUSE_MS, COVER_MS, COVER_SEARCH_MAX } from "./limits.ts";
 import {
   type Alarm,
   hasStarted,
@@ -36,6 +36,21 @@ export function raise(turn: JobsTurn, name: string, alarm: Alarm, message: strin
     announcedMs: { ...job.announcedMs, [alarm]: nowMs },
   });
   announce(turn, job, `job.${alarm}`, message);
+}
+
+/** Whether another job's alert about the same secret reaches the people who see this job. */
+export function isCovered({ state, nowMs }: JobsTurn, job: JobRow, secret: string): boolean {
+  if (job.alarms.includes("failing")) return false;
+  return state.jobs.someTroubled(
+    COVER_SEARCH_MAX,
+    (other) =>
+      other.missingSecret === secret &&
+      other.alarms.includes("failing") &&
+      nowMs - (other.counters.lastErrorMs ?? 0) < COVER_MS &&
+      other.role === job.role &&
+      other.owner === job.owner &&
+      other.user === job.user,
+  );
 }
 
 export function recover(turn: JobsTurn, run: RunFacts): void {

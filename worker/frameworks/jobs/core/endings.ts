@@ -1,7 +1,8 @@
 /** How runs stop and end, and what an end means for the job and its children. */
 
+import { missingSecretOf } from "../../../protocol/known-messages.ts";
 import { formatCount } from "../../../std/readable.ts";
-import { pause, raise, recover, runText } from "./alarms.ts";
+import { isCovered, pause, raise, recover, runText } from "./alarms.ts";
 import { informChildren } from "./children.ts";
 import { factsOf, putEnded, putRun } from "./entries.ts";
 import type { JobsTurn } from "./kinds.ts";
@@ -78,11 +79,20 @@ function countFailure(turn: JobsTurn, entry: EndedRun): void {
       lastErrorMs: entry.endedMs,
     },
   });
-  if (inRow >= (rules.alarms.failures || Infinity)) {
+  const pauses = !paused && inRow >= (rules.pauseAfterFailures ?? Infinity);
+  const isAlarming = inRow >= (rules.alarms.failures || Infinity);
+  const secret = missingSecretOf(entry.message)?.name;
+  // Setting the secret does not resume a paused job, so that job needs its own alert.
+  if (isAlarming && (pauses || !secret || !isCovered(turn, turn.state.job(name), secret))) {
     const count = inRow > 1 ? ` (${inRow} in a row)` : "";
-    raise(turn, name, "failing", `${runText(entry)} failed${count}: ${entry.message}`);
+    const others = secret ? ". This alert also covers other jobs that lack the secret" : "";
+    raise(turn, name, "failing", `${runText(entry)} failed${count}: ${entry.message}${others}`);
   }
-  if (paused || inRow < (rules.pauseAfterFailures ?? Infinity)) return;
+  // An open alert about another failure is not repeated at once, and must cover no job until it is.
+  const { announcedMs, missingSecret } = turn.state.job(name);
+  const isNamed = announcedMs.failing === turn.nowMs || missingSecret === secret;
+  turn.state.changeJob(name, { missingSecret: isNamed ? secret : undefined });
+  if (!pauses) return;
   pause(turn, name, {
     message: `Paused after ${formatCount(inRow, "failed run")}`,
     isAfterFailures: true,

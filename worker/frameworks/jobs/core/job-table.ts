@@ -50,6 +50,14 @@ export class JobTable {
     return this.#troubled.keys(range);
   }
 
+  /** Unlike `troubled`, this includes the jobs that the current step has changed. */
+  someTroubled(limit: number, matches: (job: JobRow) => boolean): boolean {
+    return [...this.#unsaved.keys(), ...this.troubled({ limit })].some((name) => {
+      const job = this.get(name);
+      return job !== undefined && isTroubled(job) && matches(job);
+    });
+  }
+
   get(name: string): JobRow | undefined {
     const unsaved = this.#unsaved.get(name);
     if (unsaved) return unsaved.row;

@@ -31,5 +31,9 @@ export const MISSED_AFTER_MS = 60_000;
 export const IMPORT_ASK_MS = 80_000;
 /** An alarm that stands is repeated at most this often. */
 export const ALARM_PAUSE_MS = 3_600_000;
+/** An alert about a missing secret covers other jobs this long after its job's last failure. */
+export const COVER_MS = 25 * 3_600_000;
+/** The troubled jobs that one failure reads to find such an alert. */
+export const COVER_SEARCH_MAX = 100;
 /** A step leaves the rest to the next one once it has handled this many entries. */
 export const STEP_ENTRIES = 500;

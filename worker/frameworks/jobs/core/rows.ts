@@ -81,6 +81,8 @@ export interface JobRow extends Owned {
   /** Announced, and not yet ended. */
   readonly alarms: readonly Alarm[];
   readonly announcedMs: Readonly<Partial<Record<Alarm, number>>>;
+  /** The secret that its last failed run lacked, if its alert has named that secret. */
+  readonly missingSecret?: string | undefined;
   /** When a run was last late, long or missed. */
   readonly troubledMs?: number | undefined;
   /** Where its recent attempts failed, and how many have succeeded elsewhere since the last. */
