@@ -2,6 +2,7 @@
 
 import type { AgentId } from "../../protocol/ids.ts";
 import { common, equals, NO_RESOURCES } from "../../resources/algebra.ts";
+import { scaleQuantities } from "../../resources/quantities.ts";
 import { defined } from "../../std/assert.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import { mostOf, personOf, withEarlyRoom } from "../facts/claim.ts";
@@ -16,10 +17,12 @@ import { type MasterState, newSeq } from "../state/state.ts";
 import { claimKey, clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { endMsOf, isDistant, lastEndOf, UNKNOWN } from "./blockers.ts";
+import { Colleagues } from "./colleagues.ts";
 import { isLocal, select, shortlist, ZONE_WAIT_MS } from "./locality.ts";
 import { bestOf, countOf, Fitter, LAST_RESORT, UNKNOWN_SCORE, without } from "./openings.ts";
 import { STALL_MS, updatePlan } from "./plans.ts";
 import { isPorts } from "./ports.ts";
+import { reclaimingOf } from "./queue.ts";
 import { admitsCount, meteredOf, promisedBefore, quotaObstacle } from "./quota.ts";
 import { isNoGainFor } from "./same-size.ts";
 import { waitingOf } from "./standing.ts";
@@ -81,7 +84,8 @@ export function scoredOpenings(turn: Turn, fitter: Fitter, agent: AgentRow, aim:
   // Room that comes too late for a maintenance window helps only if its tasks end early.
   const isLate = ({ readyMs }: Opening): boolean =>
     readyMs > nowMs && readyMs !== UNKNOWN && fitter.meetsMaintenance(agent, readyMs);
-  const isCatchingUp = aim !== "NOW" && takesFewer(state, fitter.claim);
+  const isCatchingUp =
+    aim !== "NOW" && (takesFewer(state, fitter.claim) || lagsWhileReclaiming(state, fitter));
   const plain = fitter.openingsOf(agent);
   if (plain.length === 0) return [];
   const ranked = isCatchingUp
@@ -108,6 +112,25 @@ export function scoredOpenings(turn: Turn, fitter: Fitter, agent: AgentRow, aim:
     const rest = count > held ? [{ ...opening, count: count - held, score }] : [];
     return held > 0 ? [{ ...opening, count: held, score: -1 }, ...rest] : rest;
   });
+}
+
+/** Comparing colleagues reads all their tasks, which a scan must not do for each agent. */
+const lagging = new WeakMap<Fitter, boolean>();
+
+/**
+ * Whether the claim's person would catch up with a colleague, but for the role's right to reclaim
+ * (`catch-up.ts`). That right may find no victim, and the claim must then gain its room by waiting.
+ */
+function lagsWhileReclaiming(state: MasterState, fitter: Fitter): boolean {
+  const { claim, key } = fitter;
+  if (claim.together || mostOf(claim) < 2 * claim.count || state.index.hasVictims(key))
+    return false;
+  const lags =
+    lagging.get(fitter) ??
+    (reclaimingOf(state, claim) !== undefined &&
+      new Colleagues(state).lagOf(claim).with(scaleQuantities(claim.resources, 2)) >= 0);
+  lagging.set(fitter, lags);
+  return lags;
 }
 
 /** A claim may have thousands of victims, which a scan must not read for each agent. */
