@@ -11,10 +11,14 @@ import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { Entitlement, preemptibleClaimants, startsLate } from "./candidates.ts";
+import { Fitter } from "./openings.ts";
 import { instancesOf } from "./place.ts";
 import { release, STALL_MS } from "./plans.ts";
+import { isCoveredByQuota } from "./quota-victims.ts";
+import type { Proposal } from "./resize.ts";
 import { HOLDING_MAX, holdersOf } from "./slots.ts";
 import { passedAmong } from "./swap.ts";
+import { countIn } from "./team-choice.ts";
 
 export function reviewEntitled(turn: Turn): void {
   const { state } = turn;
@@ -27,7 +31,8 @@ export function reviewEntitled(turn: Turn): void {
     // A claim that has become the first stays ahead of those that it has passed for its victims.
     for (const key of own.slice(0, 1).map(keyOf.claim)) {
       const level = before.get(key);
-      if (level && index.hasVictims(key)) claims.entitled.set(key, level);
+      const isUnderWay = index.hasVictims(key) || claims.starts.get(key) === 0;
+      if (level && isUnderWay) claims.entitled.set(key, level);
     }
     for (const [at, claim] of own.slice(1, HOLDING_MAX).entries()) {
       const [key, earlier] = [keyOf.claim(claim), own.slice(0, at + 1)];
@@ -52,19 +57,22 @@ export function reviewEntitled(turn: Turn): void {
   if ([...before].join() !== [...claims.entitled].join()) claims.queueChanged();
 }
 
-/** Lets an entitled claim pass its client's claims among these, which may have passed others. */
+/**
+ * Lets a claim pass its client's claims among these, which may have passed others. A client's first
+ * claim needs that only against those that have passed it.
+ */
 export function raiseAbove(
   { claims, tables }: MasterState,
   claim: ClaimRow,
   keys: Iterable<string>,
 ): void {
   const own = claims.entitled.get(keyOf.claim(claim));
-  if (own === undefined) return;
   const levels = [...keys]
     .flatMap((key) => tables.claim.get(key) ?? [])
     .filter((it) => clientKey(it) === clientKey(claim))
-    .map((it) => (claims.entitled.get(keyOf.claim(it)) ?? 0) + 1);
-  claims.entitled.set(keyOf.claim(claim), Math.max(own, ...levels));
+    .map((it) => claims.entitled.get(keyOf.claim(it)) ?? 0);
+  if (own === undefined && !levels.some(Boolean)) return;
+  claims.entitled.set(keyOf.claim(claim), Math.max(own ?? 0, ...levels.map((it) => it + 1)));
 }
 
 /** The keys of the team's earlier claims that would get the room of this claim's victims. */
@@ -83,8 +91,29 @@ export function stuckBefore(turn: Turn, claim: ClaimRow): ReadonlySet<string> {
   const level = claims.entitled.get(key);
   raiseAbove(state, claim, earlier.map(keyOf.claim));
   const passed = passedAmong(state, key, earlier.map(keyOf.claim));
-  if (level !== undefined) claims.entitled.set(key, level);
+  if (level === undefined) claims.entitled.delete(key);
+  else claims.entitled.set(key, level);
   return passed;
+}
+
+/**
+ * Whether the claim is about to pass its client's later claims, and they have collected all that it
+ * needs. Ahead of them it moves to that room, so its victims would end for nothing.
+ */
+export function regainsRoom({ state, nowMs }: Turn, { claim, choice }: Proposal): boolean {
+  const { claims, index, tables } = state;
+  const isLater = (it: ClaimRow | undefined): boolean =>
+    it !== undefined && clientKey(it) === clientKey(claim) && it.position > claim.position;
+  const later = [...claims.passed].filter((key) => isLater(tables.claim.get(key)));
+  if (later.length === 0) return false;
+  const [fitter, count] = [new Fitter(state, claim), countIn(choice)];
+  let fitting = 0;
+  for (const { agentId, resources } of later.flatMap((key) => index.holdsOfClaim(key))) {
+    const agent = tables.agent.get(agentId);
+    if (agent && fitter.mayHold(agent, nowMs))
+      fitting += Math.min(fitter.capacityOf(agent), fitter.instancesIn(resources));
+  }
+  return fitting >= count && isCoveredByQuota(state, claim, { count, horizon: "NOW" });
 }
 
 /** Whether the claim holds room that it cannot free, and need not be waited for. */

@@ -46,7 +46,7 @@ import {
   ranksOf,
   roomBy,
 } from "./candidates.ts";
-import { raiseAbove, reviewEntitled } from "./entitled.ts";
+import { raiseAbove, regainsRoom, reviewEntitled } from "./entitled.ts";
 import { fill } from "./fill.ts";
 import { claimKeyOf, countOf, Fitter, rankOf } from "./openings.ts";
 import { instancesOf, placeClaim, placeResized } from "./place.ts";
@@ -155,7 +155,9 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
     if (isInQueue && members.every(isJustified)) continue;
     for (const task of members) withdrawNotice(turn, task);
   }
-  const proposal = isInQueue && mayPreempt(turn, claim) && bestProposal(turn, claim, entitlement);
+  const best = isInQueue && mayPreempt(turn, claim) && bestProposal(turn, claim, entitlement);
+  const regains = best && regainsRoom(turn, best);
+  const proposal = !regains && best;
   const capped = proposal ? cappedPlacesOf(state, proposal) : [];
   const fresh = proposal ? mark(turn, claim, proposal) : [];
   const resized = defined(state.tables.claim.get(key), "only a framework removes a claim");
@@ -183,7 +185,8 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
   if (marked.length > 0 && isOwed !== state.tables.plan.get(key)?.isOwed)
     updatePlan(state, resized, { isOwed });
   if (state.claims.passed.size > 0) {
-    if (spared.size < marked.length || full.length > 0 || (fresh.length === 0 && isPlanned)) {
+    const hasRoom = regains || full.length > 0 || (fresh.length === 0 && isPlanned);
+    if (spared.size < marked.length || hasRoom) {
       raiseAbove(state, claim, state.claims.passed);
       pass(state, key);
     }
