@@ -9,6 +9,7 @@ import type { ClaimRow } from "../state/claim-rows.ts";
 import type { AgentRow, TaskRow } from "../state/rows.ts";
 import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
+import { borrowedBy } from "./cpu-loans.ts";
 
 /**
  * The spare tasks on the agent for which the claim must wait as for ordinary ones. Holds and offers
@@ -64,5 +65,5 @@ function unusedBeyondGuarantees(state: MasterState, claim: ClaimRow, kind: strin
   let unused = quantityOf(allocation.total, kind);
   for (const team of teams)
     unused -= Math.max(use.usedBy(team, kind), guaranteeAgainst(state, claim, team, kind));
-  return unused;
+  return unused + borrowedBy(state, kind, () => true);
 }

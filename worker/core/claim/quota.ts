@@ -22,6 +22,7 @@ import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { hasFinishing } from "./blockers.ts";
+import { borrowedBy } from "./cpu-loans.ts";
 import { creditOf, keptFrom } from "./kept-quota.ts";
 import { isWithinGuarantee } from "./queue.ts";
 
@@ -169,6 +170,11 @@ export function quotaObstacle(
       Array.from(guarantees, ([top, amount]) => [top, amount - takenBy(top)]),
     );
     const total = quantityOf(allocation.total, kind);
+    if (taken + kept.amount + wanted <= total) continue;
+    // A loan is not taken off if a victim may be its lender or borrower.
+    const isCounted = (it: string): boolean =>
+      teams.has(topRole(it)) ? !ending.has(topRole(it)) : !mayEnd(state, claim, it);
+    taken -= borrowedBy(state, kind, isCounted);
     if (taken + kept.amount + wanted > total)
       return { type: "QUOTA_HEADROOM", role, kind, wanted, taken, total, kept };
   }
@@ -182,20 +188,24 @@ function lastingOutside(
   teams: ReadonlySet<string>,
   kind: string,
 ): number {
-  const { tables, claims } = state;
+  const { claims } = state;
   const use = allocationOf(state).roleUse();
-  const isReclaimOn = isReclaimOnFor(state, claim);
-  const mayEnd = (role: string): boolean =>
-    hasFinishing(state, role) ||
-    (noticeOf(tables.role, role) !== undefined &&
-      (isReclaimOn || outranks(state, claim.role, role)));
   let sum = 0;
   for (const [role, , lasting] of use.byRole()) {
     claims.work--;
     if (quantityOf(lasting, kind) === 0 || teams.has(topRole(role))) continue;
-    sum += quantityOf(mayEnd(role) ? use.reservedFor(role) : lasting, kind);
+    sum += quantityOf(mayEnd(state, claim, role) ? use.reservedFor(role) : lasting, kind);
   }
   return sum;
+}
+
+/** Whether the services of another team's role may yet make room for the claim. */
+function mayEnd(state: MasterState, claim: ClaimRow, role: string): boolean {
+  return (
+    hasFinishing(state, role) ||
+    (noticeOf(state.tables.role, role) !== undefined &&
+      (isReclaimOnFor(state, claim) || outranks(state, claim.role, role)))
+  );
 }
 
 /** Takes the unused part of each guarantee, by top-level role. */

@@ -7,6 +7,7 @@ import { noticeOf } from "../facts/role.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
+import { borrowedBy } from "./cpu-loans.ts";
 
 /**
  * False if a lent guarantee would forbid one of the claim's reservations, even after preemption.
@@ -46,6 +47,7 @@ function reservableBy(state: MasterState, own: string, kind: string): number {
     const guarantees = team === own ? {} : (tables.role.get(team)?.quota?.guarantees ?? {});
     left -= Math.max((staying.get(team) ?? 0) - spare, quantityOf(guarantees, kind));
   }
+  left += borrowedBy(state, kind, (role) => noticeOf(tables.role, role) === undefined);
   const guarantee = quantityOf(tables.role.get(own)?.quota?.guarantees ?? {}, kind);
   return Math.max(left, guarantee - (staying.get(own) ?? 0));
 }
