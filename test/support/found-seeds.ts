@@ -303,6 +303,8 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 215671,
       bug: "a service that may not run as its user evicted spare work at each retry",
     },
+    { seed: 216267, bug: "a client's first claim could not pass a later one that had passed it" },
+    { seed: 216568, bug: "a CPU loan counted as room that another team's guarantee needed" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },
@@ -334,17 +336,4 @@ export interface OpenSeed extends FoundSeed {
 }
 
 /** Seeds whose bugs are not fixed yet. Their tests fail once they pass, or fail differently. */
-export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {
-  "test/simulator/mixed/mixed.slow.test.ts": [
-    {
-      seed: 216267,
-      bug: "a run does not preempt a job with a lower priority",
-      failures: ["UNSERVED: run0 has not preempted job2 (priority) in the 105 s before 1980 s"],
-    },
-    {
-      seed: 216568,
-      bug: "a service does not preempt a job with a lower priority",
-      failures: ["UNSERVED: service9 has not preempted job3 (priority) in the 105 s before 660 s"],
-    },
-  ],
-};
+export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {};
