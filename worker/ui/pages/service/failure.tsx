@@ -8,7 +8,7 @@ import { taskLink } from "../../client/links.ts";
 import { operator } from "../../client/operator.ts";
 import { useRead } from "../../client/read.ts";
 import { Loaded } from "../../parts/loaded.tsx";
-import { Colored } from "../../parts/log/colored.tsx";
+import { colored } from "../../parts/log/colored.tsx";
 import { Section } from "../../parts/page.tsx";
 import { State } from "../../parts/state.tsx";
 import { Time } from "../../parts/time.tsx";
@@ -42,9 +42,7 @@ export function LastFailure({ title, service, failure }: FailureProps) {
     ) : (
       <div class="last-output" role="log" aria-live="off" aria-label={`Last output of ${id}`}>
         {output.lines.filter(isOwn).map(({ stream, text }) => (
-          <div class={stream}>
-            <Colored spans={spansOf(text)} />
-          </div>
+          <div class={stream}>{colored(spansOf(text))}</div>
         ))}
         {!output.lines.some(isOwn) && "The task wrote no output."}
       </div>

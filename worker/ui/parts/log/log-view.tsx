@@ -16,7 +16,7 @@ import { SearchField } from "../list/filter-bar.tsx";
 import { Problem } from "../loaded.tsx";
 import { notify } from "../notice.tsx";
 import { exactTime, Time } from "../time.tsx";
-import { Colored } from "./colored.tsx";
+import { colored } from "./colored.tsx";
 import { downloadFile, downloadLog, outputFiles } from "./files.ts";
 import { type Chunk, Log, type LogFile, type ShownLog } from "./log.ts";
 import { MergedLog, type Source } from "./merged.ts";
@@ -267,7 +267,7 @@ const Lines = memo(({ chunk, wanted }: { readonly chunk: Chunk; readonly wanted:
         <div class={isNote(line) ? "log-note" : ""}>
           {timeMs ? <span class="log-source log-time">{`${exactTime(timeMs)} `}</span> : ""}
           {source && <span class="log-source">{`${source} `}</span>}
-          <Colored spans={spans} />
+          {colored(spans)}
         </div>
       ))}
     </div>
