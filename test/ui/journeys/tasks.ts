@@ -159,4 +159,12 @@ export const journeys: Journeys = {
     const end = page.getByRole("table", { name: "Timeline" }).getByRole("row", { name: /^killed/ });
     expect(await end.innerText()).not.toContain("REASON_");
   },
+
+  "a log shows its colors": async ({ page, visit }) => {
+    await visit("tasks?name=api-1");
+    await page.getByRole("link", { name: "api-1", exact: true }).click();
+    const status = page.getByRole("log").locator(".ansi-green").first();
+    expect(await status.innerText()).toBe("200");
+    expect(await status.evaluate((it) => getComputedStyle(it).color)).toBe("rgb(31, 111, 46)");
+  },
 };
