@@ -73,7 +73,7 @@ test.each([2, 4])("a service has a problem after %i crashes, until it is fixed",
   expect(await cluster.cli("service list")).not.toContain("crashing");
   await cluster.cli("service stop shop/api");
   await cluster.advance("10s");
-  expect(await headline("group shop")).toBe("group /shop is suspended");
+  expect(await headline("project shop")).toBe("project /shop is suspended");
 });
 
 test("failing requests, a frozen task and a machine's fault are problems", async () => {

@@ -1,4 +1,4 @@
-/** A service or project has one verdict of health, which does not flap while it crashes in a loop. */
+/** A service or project has one verdict of health, which stays while it crashes in a loop. */
 import { expect, test } from "vitest";
 import { TestCluster } from "../../../agent/testing/index.ts";
 

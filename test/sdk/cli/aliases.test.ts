@@ -34,6 +34,10 @@ test.each([
   ["policy", "policy show"],
   ["show web", "task show web"],
   ["tasks web", "task show web"],
+  ["delete task web", "task kill web"],
+  ["agent remove S1", "agent retire S1"],
+  ["token remove a", "token revoke a"],
+  ["secret add a", "secret set --new a"],
 ])("'%s' is '%s'", (typed, meant) => {
   expect(expandAliases(typed.split(" "), names).join(" ")).toBe(meant);
 });
@@ -46,11 +50,7 @@ test.each([
   "help tasks",
   "agent",
   "task",
-  "delete task web",
   "agent rm S1",
-  "agent remove S1",
-  "token remove a",
-  "secret add a",
   "constructor",
   "",
 ])("'%s' stays as it is", (typed) => {

@@ -9,11 +9,10 @@
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import { add, common, isEmpty, NO_RESOURCES } from "../../resources/algebra.ts";
-import { meteredIn, quantityOf } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { groupsOf } from "../../std/groups.ts";
 import type { Change } from "../../std/table.ts";
-import { holderOf, holdsResources, isEndless } from "../facts/task.ts";
+import { holderOf, holdsResources } from "../facts/task.ts";
 import {
   isCpus,
   type Place,
@@ -63,24 +62,6 @@ export function settleLoans(turn: Turn): void {
       if (loans[0]) inherit(state, own, unbacked(loans[0], borrowed));
     }
   }
-}
-
-/** What endless tasks of these roles have borrowed. It counts as their use, but takes no room. */
-export function borrowedBy(
-  { claims, index, tables }: MasterState,
-  kind: string,
-  isMeant: (role: string) => boolean,
-): number {
-  if (kind !== "cpus") return 0;
-  const tasks = tables.framework
-    .rows()
-    .filter(({ principal }) => builtInOfPrincipal(principal) === "services")
-    .flatMap(({ id }) => index.tasksOfFramework(id));
-  claims.work -= tasks.length >> 2;
-  const borrowed = tasks
-    .filter((it) => it.loan && holdsResources(it) && isEndless(tables, it) && isMeant(it.role))
-    .flatMap(({ loan }) => loan?.cpus ?? []);
-  return quantityOf(meteredIn(borrowed), kind);
 }
 
 /** The row, if the Change may be the end of a lender or the return of a borrower. */

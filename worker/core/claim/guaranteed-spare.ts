@@ -9,7 +9,7 @@ import type { ClaimRow } from "../state/claim-rows.ts";
 import type { AgentRow, TaskRow } from "../state/rows.ts";
 import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { borrowedBy } from "./cpu-loans.ts";
+import { borrowedBy } from "./borrowed.ts";
 
 /**
  * The spare tasks on the agent for which the claim must wait as for ordinary ones. Holds and offers

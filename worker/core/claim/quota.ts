@@ -22,7 +22,7 @@ import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { hasFinishing } from "./blockers.ts";
-import { borrowedBy } from "./cpu-loans.ts";
+import { borrowedBy } from "./borrowed.ts";
 import { creditOf, keptFrom } from "./kept-quota.ts";
 import { isWithinGuarantee } from "./queue.ts";
 

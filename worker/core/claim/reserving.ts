@@ -7,7 +7,7 @@ import { noticeOf } from "../facts/role.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
-import { borrowedBy } from "./cpu-loans.ts";
+import { borrowedBy } from "./borrowed.ts";
 
 /**
  * False if a lent guarantee would forbid one of the claim's reservations, even after preemption.

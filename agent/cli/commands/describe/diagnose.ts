@@ -112,9 +112,12 @@ const DIAGNOSERS: {
     const troubled = shown.filter(hasProblem);
     const isSuspended = services.every(({ state }) => state === "suspended");
     const reasonOf = ({ why, warnings }: ListedService): string => why ?? warnings?.[0] ?? "";
+    const state = isSuspended ? "suspended" : troubled.length === 0 ? "running" : "degraded";
+    const leading = leadingService(services)?.state ?? "running";
     return {
-      state: isSuspended ? "suspended" : troubled.length === 0 ? "running" : "degraded",
-      word: stateWord(leadingService(services)?.state ?? "suspended"),
+      state,
+      // A service that runs may still have a problem, such as requests that fail.
+      word: stateWord(leading === "running" ? state : leading),
       healthy: shown.length === 0,
       reason: `Services with problems: ${troubled.length} of ${services.length}.`,
       rows: {

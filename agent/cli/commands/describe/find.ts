@@ -76,6 +76,8 @@ export function runOn(
 function kindsCalled(word: string): readonly Kind[] | undefined {
   // A Kubernetes Deployment is a service here.
   if (/^deploy(ments?)?$/.test(word)) return ["deployment", "service"];
+  // The released name of a team's kind is "role".
+  if (noun(word) === "team") return ["role"];
   const kind = [noun(word), word.replace(/s$/, "")].find(isKind);
   return kind && [kind];
 }

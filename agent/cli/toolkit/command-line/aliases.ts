@@ -33,6 +33,7 @@ const NOUNS: Readonly<Record<string, string>> = {
   cronjobs: "job",
   roles: "role",
   teams: "team",
+  project: "group",
   machine: "agent",
   machines: "agent",
   secrets: "secret",
@@ -103,7 +104,7 @@ const WHOLE: Readonly<Record<string, string>> = {
 const WITHOUT_NOUN = ["service exec", "runs exec", "service port-forward", "task port-forward"];
 
 /** The nouns of objects that have names. */
-const NAMED = ["service", "job", "runs", "task", "agent", "framework", "volume"];
+const NAMED = ["service", "job", "runs", "task", "agent", "framework", "volume", "team"];
 
 /** Without `--`, "run list" means "runs list", not a program called "list". */
 const RUNS_VERBS = ["list", "show", "wait", "submit", "logs", "queue", "retry"];
