@@ -5,6 +5,10 @@ import { sized } from "../../../worker/core/request/size.ts";
 const cpus = (count: number) => [
   { name: "cpus", kind: "SCALAR", reservations: [], thousandths: count * 1_000 },
 ];
+const ports = (count: number) =>
+  count > 0
+    ? [{ name: "ports", kind: "RANGES", reservations: [], ranges: [[31_000, 30_999 + count]] }]
+    : [];
 
 test.each([
   ["that has grown keeps its size", { asked: 1, served: 0, held: 4 }, 8],
@@ -15,9 +19,24 @@ test.each([
     { asked: 1, served: 0, held: 0.5 },
     1,
   ],
-])("a claim %s", (_, { asked, served, held }, expected) => {
+  ["with one instance's ports keeps its size", { asked: 1, served: 0, held: 1, heldPorts: 2 }, 8],
+  [
+    "with too few ports for an instance gets the size that was sent",
+    { asked: 1, served: 0, held: 4, heldPorts: 1 },
+    1,
+  ],
+])("a claim %s", (_, { asked, served, held, heldPorts = 0 }, expected) => {
   const claim = { frameworkId: "f", id: "c", role: "b", resources: { cpus: 1_000 } };
-  const sent = { ...claim, count: asked, asked: { count: asked, most: 20 } };
+  const sent = {
+    ...claim,
+    ...(heldPorts > 0 && { ports: [0, 0] }),
+    count: asked,
+    asked: { count: asked, most: 20 },
+  };
+  const hold = {
+    wanted: [...cpus(4), ...ports(heldPorts && 8)],
+    resources: [...cpus(held), ...ports(heldPorts)],
+  };
   const only = (row: object) => ({ get: () => row });
   const state = {
     tables: {
@@ -25,7 +44,7 @@ test.each([
       role: only({}),
       belowDue: { size: 0 },
     },
-    index: { victims: () => [], holdsOfClaim: () => [{ wanted: cpus(4), resources: cpus(held) }] },
+    index: { victims: () => [], holdsOfClaim: () => [hold] },
   };
   expect(sized(state, sent, { ...sent, count: 8 }).count).toBe(expected);
 });

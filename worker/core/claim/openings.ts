@@ -16,6 +16,7 @@ import { defined } from "../../std/assert.ts";
 import { mismatchOf, strip } from "../allocator/capabilities.ts";
 import { isInService, machineOf } from "../facts/agent.ts";
 import { perAgentOf } from "../facts/claim.ts";
+import { isPorts, portAmounts, portFits, portNeeds, takePorts } from "../facts/claim-ports.ts";
 import { takesWork } from "../facts/fleet.ts";
 import { isGpu, wantsGpus } from "../facts/gpus.ts";
 import { lacksIn, strictIsolation } from "../facts/isolation.ts";
@@ -32,7 +33,6 @@ import { claimKey, keyOf } from "../state/tables.ts";
 import { endMsOf, NEVER, OVERDUE, UNKNOWN } from "./blockers.ts";
 import { withoutAwaited } from "./gpus.ts";
 import { guaranteedSpareOn } from "./guaranteed-spare.ts";
-import { isPorts, portAmounts, portFits, portNeeds, takePorts } from "./ports.ts";
 
 /** A task, an executor, a delivered offer, or kept resources. */
 export interface Occupant {

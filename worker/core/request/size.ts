@@ -10,6 +10,7 @@ import { containsQuantities, quantitiesOf, quantityOf } from "../../resources/qu
 import { topRole } from "../../resources/roles.ts";
 import { least } from "../../std/least.ts";
 import { askedOf, mostOf, unitOf } from "../facts/claim.ts";
+import { isPorts, portFits } from "../facts/claim-ports.ts";
 import { holdsResources } from "../facts/task.ts";
 import { instancesInFairShare, reclaimOf } from "../share/reclaim.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
@@ -114,10 +115,9 @@ export function heldCountOf(
   const key = keyOf.claim(known);
   const fitsOne = ({ resources, wanted }: HoldRow): boolean =>
     containsQuantities(quantitiesOf(resources), known.resources) &&
-    contains(
-      resources,
-      wanted.filter(({ kind }) => known.together || kind !== "SCALAR"),
-    );
+    (known.together
+      ? contains(resources, wanted)
+      : !wanted.some(isPorts) || portFits(known.ports ?? [], resources) >= 1);
   // Claims on one agent get its room in the order of the queue, whoever's victims have freed it.
   const hasNotices = ({ agentId }: HoldRow): boolean =>
     [...index.tasksOfAgent(agentId), ...index.executorsOfAgent(agentId)].some(
