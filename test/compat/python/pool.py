@@ -12,7 +12,7 @@ import threading
 import time
 from concurrent.futures import BrokenExecutor, CancelledError, TimeoutError, as_completed, wait
 from dataclasses import dataclass
-from functools import lru_cache
+from functools import cache
 from pathlib import Path
 from resource import RUSAGE_SELF, getrusage
 from types import SimpleNamespace
@@ -133,7 +133,7 @@ def is_missing(value=MISSING):
     return value is MISSING
 
 
-@lru_cache(maxsize=None)
+@cache
 def fibonacci(n):
     return n if n < 2 else fibonacci(n - 1) + fibonacci(n - 2)
 
@@ -176,9 +176,9 @@ def globals_persist():
 
     with executor(max_workers=1, max_tasks_per_child=2, initializer=load, initargs=[0]) as pool:
         assert [it[::2] for it in pool.map(predict, range(3))] == [(0, 1), (0, 2), (0, 1)]
-    with executor(initializer=int, initargs=["x"]) as pool:
-        with raises(BrokenExecutor, "(?s)initializer has failed.*invalid literal"):
-            pool.submit(int).result()
+    failure = raises(BrokenExecutor, "(?s)initializer has failed.*invalid literal")
+    with executor(initializer=int, initargs=["x"]) as pool, failure:
+        pool.submit(int).result()
 
 
 @dataclass
@@ -240,9 +240,9 @@ def shared_objects():
         seed = 1
         assert result(lambda: seed) == result(os.getpid) == pid
         max = min
-        assert result(lambda: max(1, 2)) == 1
+        assert result(lambda: max(1, 2)) == 1  # noqa: F821
         del max
-        assert result(lambda: max(1, 2)) == 2
+        assert result(lambda: max(1, 2)) == 2  # noqa: F821
 
         futures = [
             pool.submit(state.update(n=n) or (lambda: (state["model"], state["n"]))) for n in (1, 2)
@@ -282,7 +282,7 @@ def initializer_order():
         assert pool.submit(lambda: late).result() == "yes"
         assert pool.submit(lambda: config["train"] is train and train).result() == {"size": 1}
         assert pool.submit(lambda: config["train"]).result() == {"size": 1}
-    sample = [1]
+    sample = [1]  # noqa: F841
     with executor(max_workers=1, initializer=configure) as pool:
         calls = [lambda: (config, train, os.getpid()), lambda: (config, test, os.getpid())]
         assert len({pool.submit(it).result()[2] for it in calls * 4}) <= 2
@@ -337,9 +337,9 @@ def packages():
     wheel = next(Path(sys.executable).parent.parent.glob("wheels/*.whl"))
     with executor(pip=["--no-index", wheel.name], files=[wheel]) as pool:
         assert pool.submit(lambda: __import__("six").__version__).result() == "1.16.0"
-    with executor(pip=["--no-index", "absent"]) as pool:
-        with raises(BrokenExecutor, "pip has failed: ERROR: No matching distribution"):
-            pool.submit(int).result()
+    failure = raises(BrokenExecutor, "pip has failed: ERROR: No matching distribution")
+    with executor(pip=["--no-index", "absent"]) as pool, failure:
+        pool.submit(int).result()
     # On a local cluster, workers have this program's environment.
     with executor(python=None) as pool:
         assert pool.submit(lambda: sys.prefix).result() == sys.prefix
