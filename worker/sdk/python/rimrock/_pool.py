@@ -144,7 +144,7 @@ class PoolExecutor(Executor):
         self._manager = manager = Manager(api, launch, Setup(settings, kept), parts)
         self._hooks = Hooks(partial(_interrupt, manager, self._ids), packer.forget)
         # As with a ProcessPoolExecutor, the calls of an abandoned pool still finish.
-        weakref.finalize(self, manager.drain).atexit = False
+        weakref.finalize(self, manager.drain).atexit = False  # type: ignore[misc]
         _managers.add(manager)
         _wait(manager, manager.has_started)
         if manager.failure:

@@ -50,7 +50,7 @@ class Bucket:
         def finish(name: str, response: bytes | None) -> None:
             if response is not None:
                 part.name = name
-                weakref.finalize(part, self.discard, name).atexit = False
+                weakref.finalize(part, self.discard, name).atexit = False  # type: ignore[misc]
             while part.waiters:
                 part.waiters.pop()()
 
