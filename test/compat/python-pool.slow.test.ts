@@ -51,6 +51,7 @@ describe.skipIf(needs.missing)(needs.title("a Python executor"), () => {
 
   test("runs the initializer before a call's globals load, and not again for each call", async () => {
     await run("initializer_order");
+    await run("former_partners");
   });
 
   test("sends the local modules that calls import, and reports an edit until its reload", async () => {

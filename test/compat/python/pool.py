@@ -288,6 +288,31 @@ def initializer_order():
         assert len({pool.submit(it).result()[2] for it in calls * 4}) <= 2
 
 
+counts = {}
+report = {"counts": counts, "step": 0}
+
+
+def count():
+    counts["calls"] = counts.get("calls", 0) + 1
+    return counts["calls"]
+
+
+def former_partners():
+    global report
+    with executor(max_workers=1) as pool:
+        assert pool.submit(lambda: report["counts"] is counts).result()
+        steps = (report.update(step=n) or pool.submit(count).result() for n in (1, 2, 3))
+        assert list(steps) == [1, 2, 3]
+        assert pool.submit(lambda: report["counts"] is counts).result()
+        report = Unloadable()
+        assert pool.submit(count).result() == 1
+
+
+class Unloadable:
+    def __reduce__(self):
+        return int, ("x",)
+
+
 def modules():
     """The edits come before a worker starts, so it must use what the calls bring."""
     folder = Path(tempfile.mkdtemp())

@@ -70,10 +70,10 @@ class PoolExecutor(Executor):
     the modules that they import and that are not installed. An edit of a module takes effect with
     its reload. A worker keeps a global until this program changes it, so a function can load a
     model into one. What the `initializer` assigns stays for good, and it runs again if this program
-    changes a global that it shares with a call. `submit` pickles the globals for each call, and `map` only
-    once. But if a dictionary, list or set has 10,000 items, `submit` sees a change inside an item
-    only after this program has read a result. What a call prints goes to this program, and to its
-    task's log.
+    changes a global that it shares with a call. `submit` pickles the globals for each call, and
+    `map` only once. But if a dictionary, list or set has 10,000 items, `submit` sees a change
+    inside an item only after this program has read a result. What a call prints goes to this
+    program, and to its task's log.
 
     A pickled call, a result, and `files` may each have 1 GiB. A call runs again if its worker is
     lost. One that crashes its worker three times fails with RuntimeError. If no worker has ever

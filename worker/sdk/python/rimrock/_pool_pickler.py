@@ -65,7 +65,8 @@ class Packer:
         self._modules: dict[str, tuple[LocalModule, _Entry] | None] = {}
         self._sent: set[str] = set()
         # Globals that were pickled together stay together, or each call would load them again.
-        self._partners: dict[str, set[str]] = {}
+        # Each has its partners' versions.
+        self._partners: dict[str, dict[str, str]] = {}
         # Each has a shallow copy of its value, which shows most changes.
         self._large: dict[str, tuple[_Entry, list[object]]] = {}
         self._function: Pickled | None = None
@@ -92,7 +93,7 @@ class Packer:
             return Pickled((root.segments, ()), root.parts)
         pending = sorted(root.globals)
         for name in pending:
-            partners = self._partners.get(name, set()) & main_globals().keys()
+            partners = self._unchanged_partners(name, entries)
             pending += sorted((self.entry(name, entries, ()).globals | partners) - set(pending))
         imported = sorted(root.modules.union(*(it.modules for it in entries.values())))
         holders = {**dict(self._local_modules(imported)), **entries, **self._joined(entries)}
@@ -125,6 +126,16 @@ class Packer:
         entries[name] = entry
         return entry
 
+    def _unchanged_partners(self, name: str, entries: dict[str, _Entry]) -> set[str]:
+        """A changed one would make the worker load the group again, for a call that lacks it."""
+        found = set()
+        for partner, version in self._partners.get(name, {}).items():
+            trial = dict(entries)
+            if partner in main_globals() and self.entry(partner, trial, ()).version == version:
+                entries.update(trial)
+                found.add(partner)
+        return found
+
     def _joined(self, entries: dict[str, _Entry]) -> dict[str, _Entry]:
         """Globals that share an object, such as a graph and its root, must be pickled together."""
         groups: list[list[str]] = []
@@ -139,7 +150,9 @@ class Packer:
             cyclic = [name for name, it in entries.items() if it.definitions.intersection(names)]
             self._dump(entry.values, entry, dict(entries), (*names, *cyclic))
             joined.update(dict.fromkeys(names, entry))
-        self._partners.update({name: set(group) for group in groups for name in group})
+        for group in groups:
+            partners = {name: entries[name].version for name in group if len(group) > 1}
+            self._partners.update(dict.fromkeys(group, partners))
         return joined
 
     def _dump(
