@@ -118,6 +118,15 @@ test("why words a task's cause for people, and keeps its code for programs", asy
   expect(details.at(-1)).toBe("REASON_COMMAND_EXECUTOR_FAILED");
 });
 
+test("team/NAME names a team, unless a service is called so", async () => {
+  const { start, deploy, operator } = await openShell();
+  const rimrock = (line: string) => start(line).end();
+  await operator.teams.set("web", { weight: 2 });
+  expect((await rimrock("why team/web")).out).toBe((await rimrock("why team web")).out);
+  await deploy(app("team/web", { cpus: 0.1 }));
+  expect((await rimrock("why team/web")).out).toContain("service /team/web");
+});
+
 test("why explains offers for an agent, a role and a size", async () => {
   const { rimrock } = shell;
   const offers = (await rimrock("why agent S0")).out;

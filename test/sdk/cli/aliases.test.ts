@@ -63,6 +63,7 @@ test.each([
   ["task rm web", "task kill"],
   ["stop web", "task kill"],
   ["framework delete 0003", "framework teardown"],
+  ["delete project shop", "service delete"],
   ["quotas rm web", "quota delete"],
   ["token remove a", "token revoke"],
   ["gone S1", "agent gone"],

@@ -51,7 +51,11 @@ export async function findNamed(context: CommandContext, verb: string): Promise<
   }
   // A service or a role may itself be called "app/web".
   const [, prefix = "", word = ""] = /^([a-z]+)\/(.+)$/s.exec(first) ?? [];
-  const kinds = kindsCalled(prefix);
+  // Unlike the other kinds, these two have not always been prefixes, so such a service goes first.
+  const isService =
+    /^(team|project)s?$/.test(prefix) &&
+    (await search(context, ["service"], first)).found.length > 0;
+  const kinds = isService ? undefined : kindsCalled(prefix);
   if (kinds && (await search(context, kinds, word)).found.length > 0)
     return await findAmong(context, { verb, kinds, word });
   return await findAmong(context, { verb, kinds: ALL_KINDS, word: first });

@@ -193,6 +193,7 @@ const REMOVE_COMMANDS: Readonly<Record<string, string>> = {
   runs: "runs kill",
   agent: "agent drain",
   service: "service delete",
+  group: "service delete",
   volume: "volume delete",
   job: "job delete",
   secret: "secret delete",
