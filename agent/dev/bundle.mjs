@@ -131,7 +131,7 @@ const LIBRARIES = {
   platform: "neutral",
   mainFields: ["module", "main"],
   target: "es2022",
-  external: ["node:*", "esbuild", "yaml"],
+  external: ["node:*", "yaml"],
   plugins: [IMPORT_REQUIRED_BUILTINS],
 };
 
@@ -139,8 +139,10 @@ const LIBRARIES = {
 const EXTRA_SOURCES = [
   "agent/dev/build-facts.mjs",
   "agent/dev/bundle.mjs",
+  "agent/dev/bundle-miniflare.mjs",
   "agent/dev/bundle-ui.mjs",
   "agent/dev/licenses.mjs",
+  "agent/dev/miniflare-notices.txt",
   "agent/dev/quick-start.mjs",
   "agent/dev/text-loaders.mjs",
   OPENAPI,
@@ -180,6 +182,7 @@ export async function bundleCommandIntoCache() {
 export async function bundleInto(folder, { withLibraries }) {
   const { build, stop } = await import("esbuild");
   const { buildFacts } = await import("./build-facts.mjs");
+  const { bundleMiniflare } = await import("./bundle-miniflare.mjs");
   const { bundleUi } = await import("./bundle-ui.mjs");
   const { writeLicenses } = await import("./licenses.mjs");
   const { DIRECT_BUILTINS, LAZY_STRING_WIDTH, storeHelp } = await import("./quick-start.mjs");
@@ -196,7 +199,7 @@ export async function bundleInto(folder, { withLibraries }) {
     platform: "node",
     target: "node20",
     // Loaded only by the commands that need them.
-    external: ["esbuild", "miniflare", "yaml"],
+    external: ["yaml"],
     banner: { js: REQUIRE_BANNER },
   };
   const compact = { ...forNode, write: false, minifyWhitespace: true, minifySyntax: true };
@@ -217,7 +220,8 @@ export async function bundleInto(folder, { withLibraries }) {
     build({ ...script, entryPoints: SCRIPT_ENTRIES, external: [...script.external, SLURM_TOOLS] }),
     build({ ...script, entryPoints: SLURM_ENTRIES }),
     // An installed agent has no node_modules, and reads CDI specs in YAML.
-    build({ ...forNode, entryPoints: NODE_ENTRIES, define, external: ["esbuild", "miniflare"] }),
+    build({ ...forNode, entryPoints: NODE_ENTRIES, define, external: [] }),
+    bundleMiniflare(build, { ...forNode, outExtension: {} }),
     launcher,
     gateway,
     step,
@@ -296,7 +300,7 @@ async function buildIntoCache() {
 }
 
 function ownSources(inputs) {
-  const own = [...new Set(inputs)].filter((path) => !path.includes("node_modules/"));
+  const own = [...new Set(inputs)].filter((path) => !/node_modules\/|^<stdin>$/.test(path));
   return [...EXTRA_SOURCES, ...own.sort()];
 }
 

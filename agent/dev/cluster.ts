@@ -18,7 +18,7 @@ import { errnoOf } from "../containerizer/host/files.ts";
 import { REMOVED_BY_MASTER } from "../host/exit-codes.ts";
 import { parseTrustedProxies } from "../host/trusted-proxies.ts";
 import { outwardAddress } from "../machine-resources/machine.ts";
-import { type ControlPlane, startControlPlane } from "./control-plane.ts";
+import { type ControlPlane, startControlPlane, workerdPath } from "./control-plane.ts";
 import { type DataFolder, openDataFolder } from "./data-folder.ts";
 import { bridgeHistory } from "./history-bridge.ts";
 import { collectGarbageSoon } from "./idle-collector.ts";
@@ -95,6 +95,8 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
     const forms = "an IP address, or a network such as 10.0.0.0/8";
     throw new Error(`--trusted-proxy takes ${forms}, not "${proxies.error}"`);
   }
+  // Without workerd, fail before any folder or process exists.
+  workerdPath();
   const { dataDir, isTemporary, report } = options;
   if (isTemporary) {
     for (const name of [...LASTING_VARIABLES, ...rootSecretNames(Object.keys(process.env))])
@@ -280,6 +282,7 @@ class SupervisedCluster implements Cluster {
     const isGuessed = address.isAny && !ADDRESS_VARIABLES.some((name) => process.env[name]);
     try {
       this.#controlPlane = await startControlPlane({
+        miniflareScript: join(BUNDLES, "miniflare/index.cjs"),
         script: join(BUNDLES, "worker.mjs"),
         strictScript: this.#options.strict ? join(BUNDLES, "strict-worker.mjs") : undefined,
         agentScript: join(BUNDLES, "rimrock-agent.mjs"),

@@ -17,13 +17,13 @@ import type { ChildProcess } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { closeSync, openSync, writeFileSync, writeSync } from "node:fs";
-import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { Writable } from "node:stream";
 import type { Miniflare, MiniflareOptions, Response } from "miniflare";
 import { STRICT_HEAP_MB } from "../../worker/protocol/strict.ts";
 import { shellQuoted } from "../../worker/std/shell-words.ts";
+import { requireOptional } from "../host/optional-package.ts";
 import { readAsset } from "./assets.ts";
 import { cacheFolder, requireCached } from "./code-cache.ts";
 import { hookNetworkBinding } from "./hook-network.ts";
@@ -33,6 +33,8 @@ import { identifyProcess, type ProcessIdentity } from "./supervised-process.ts";
 import { passV8Flags } from "./v8-flags.ts";
 
 export interface ControlPlaneOptions {
+  /** The bundled Miniflare. */
+  readonly miniflareScript: string;
   /** The bundled Worker. */
   readonly script: string;
   /** For the strict mode: the bundle that imports `script` as "./worker.mjs", and wraps it. */
@@ -74,7 +76,9 @@ const WORKER_NAME = "rimrock";
 
 /** Resolves when workerd listens; rejects when its first start fails. */
 export async function startControlPlane(options: ControlPlaneOptions): Promise<ControlPlane> {
-  const controlPlane = new MiniflareControlPlane(options, loadMiniflare(options.script));
+  // Compiling it would be a tenth of a cluster's start.
+  const module = requireCached(options.miniflareScript, cacheFolder(options.script));
+  const controlPlane = new MiniflareControlPlane(options, module as typeof import("miniflare"));
   try {
     await controlPlane.start();
   } catch (error) {
@@ -84,18 +88,9 @@ export async function startControlPlane(options: ControlPlaneOptions): Promise<C
   return controlPlane;
 }
 
-/**
- * The last Miniflare for Node 20 pins a `ws` with known vulnerabilities. npm applies our
- * `overrides` only in a checkout, so an installed package replaces that module here.
- */
-function loadMiniflare(bundle: string): typeof import("miniflare") {
-  const require = createRequire(import.meta.url);
-  require("ws");
-  const pinned = createRequire(require.resolve("miniflare")).resolve("ws");
-  require.cache[pinned] = require.cache[require.resolve("ws")];
-  // Compiling it is a tenth of a cluster's start. Only plugins that we do not use call `import()`.
-  const loaded = requireCached(require.resolve("miniflare"), cacheFolder(bundle));
-  return loaded as typeof import("miniflare");
+/** Throws a message if workerd is not installed. */
+export function workerdPath(): string {
+  return requireOptional("workerd", "a local cluster").default;
 }
 
 class MiniflareControlPlane implements ControlPlane {
@@ -251,8 +246,7 @@ class MiniflareControlPlane implements ControlPlane {
  * Without those two programs, workerd ignores Ctrl-C, and the local proxy kills it.
  */
 function writeWrapper(folder: string): string {
-  // Our own dependency, which is newer than Miniflare's. It exports the path of the executable.
-  const { default: workerd } = createRequire(import.meta.url)("workerd") as { default: string };
+  const workerd = workerdPath();
   const path = join(folder, "workerd.sh");
   const script = `#!/bin/sh
 if command -v setpriv >/dev/null && command -v setsid >/dev/null; then

@@ -1,6 +1,7 @@
 /** Collects the notices that the bundled libraries' licenses require in every copy. */
 import { appendFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { MINIFLARE_NOTICES } from "./bundle-miniflare.mjs";
 
 const PACKAGE_FOLDER = /^.*node_modules\/(?:@[^/]+\/)?[^/]+/;
 const NOTICE_FILE = /^(?:licen[cs]e|copying|notice)(?:[.-].*)?$/i;
@@ -8,7 +9,7 @@ const RULE = `\n\n${"-".repeat(80)}\n\n`;
 
 /** `all`, `agent`: the inputs of all bundles in `folder`, and of the agent's. */
 export function writeLicenses(root, folder, { all, agent }) {
-  const text = licenseText(root, all);
+  const text = `${licenseText(root, all).trimEnd()}${RULE}${read(root, MINIFLARE_NOTICES)}\n`;
   // A deployment serves the UI's copy, which covers the Worker too.
   for (const name of ["THIRD-PARTY-LICENSES.txt", "ui/assets/licenses.txt"])
     writeFileSync(join(folder, name), text);

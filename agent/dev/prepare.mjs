@@ -47,7 +47,7 @@ function undoLink(modules, installed) {
 }
 
 async function buildForGlobalInstall(installed) {
-  npm(root, "ci", "--include=dev");
+  npm(root, "ci", "--include=dev", "--include=optional");
   await import("./build.mjs");
   // Unless npm is about to unpack us there, we are a dependency of another global package.
   if (existsSync(installed) && !existsSync(join(installed, "package.json")))
@@ -59,10 +59,13 @@ async function buildForGlobalInstall(installed) {
  * npm expects them as in any installed package, where our lock file and overrides do not apply.
  */
 function restoreDependencies(installed) {
-  const { dependencies } = JSON.parse(readFileSync(`${root}package.json`, "utf8"));
+  const { dependencies, optionalDependencies } = JSON.parse(readFileSync(`${root}package.json`));
   const folder = `${root}node_modules/.cache/dependencies`;
   mkdirSync(folder, { recursive: true });
-  writeFileSync(join(folder, "package.json"), JSON.stringify({ dependencies }));
+  writeFileSync(
+    join(folder, "package.json"),
+    JSON.stringify({ dependencies, optionalDependencies }),
+  );
   npm(folder, "install", "--no-bin-links");
   cpSync(join(folder, "node_modules"), join(installed, "node_modules"), { recursive: true });
 }

@@ -6,8 +6,9 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { type ControlPlane, startControlPlane } from "../../agent/dev/control-plane.ts";
+import type { ControlPlane } from "../../agent/dev/control-plane.ts";
 import { defined } from "../../worker/std/assert.ts";
+import { startBareControlPlane } from "../e2e/bare-control-plane.ts";
 import { newFolder, says, startProcess, type TestProcess, until } from "../e2e/harness.ts";
 import { unusedPort } from "../support/unused-port.ts";
 import { unpackBundle } from "./release-files.ts";
@@ -71,7 +72,7 @@ export class BusyCluster {
   }
 
   async startControlPlane(): Promise<void> {
-    this.#plane = await startControlPlane({
+    this.#plane = await startBareControlPlane({
       script: this.#bundles.worker,
       agentScript: this.#bundles.agent,
       folder: join(this.folder, "control-plane"),

@@ -2,8 +2,8 @@
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
-import { startControlPlane } from "../../agent/dev/control-plane.ts";
 import { Operator } from "../../worker/sdk/index.ts";
+import { startBareControlPlane } from "../e2e/bare-control-plane.ts";
 import {
   endEverything,
   newFolder,
@@ -33,7 +33,7 @@ test("a running instance gets its policy after an upgrade, and a rollback report
   const folder = join(dataDir, "control-plane");
   mkdirSync(folder);
   let port = 0;
-  const oldPlane = await startControlPlane({
+  const oldPlane = await startBareControlPlane({
     script: unpackBundle(RELEASE, "worker"),
     agentScript: unpackBundle(RELEASE, "agent"),
     folder,

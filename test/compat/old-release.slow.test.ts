@@ -6,9 +6,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { afterEach, expect, test } from "vitest";
-import { startControlPlane } from "../../agent/dev/control-plane.ts";
 import { STEP_PARTS } from "../../worker/protocol/blobs.ts";
 import { Operator } from "../../worker/sdk/index.ts";
+import { startBareControlPlane } from "../e2e/bare-control-plane.ts";
 import {
   endEverything,
   newFolder,
@@ -69,7 +69,7 @@ test.each(RELEASES)(
   async (release) => {
     const folder = newFolder();
     let url = "";
-    const controlPlane = await startControlPlane({
+    const controlPlane = await startBareControlPlane({
       script: unpackBundle(release, "worker"),
       agentScript: unpackBundle(release, "agent"),
       folder,
@@ -100,7 +100,7 @@ test.each(RELEASES)(
 test("the control plane of 88ec2754 takes today's commit in steps as a whole", async () => {
   const folder = newFolder();
   let master = "";
-  const controlPlane = await startControlPlane({
+  const controlPlane = await startBareControlPlane({
     script: unpackBundle("88ec2754", "worker"),
     agentScript: unpackBundle("88ec2754", "agent"),
     folder,
@@ -128,7 +128,7 @@ test("today's Slurm commands work with the control plane and the agents of 88ec2
   const folder = newFolder();
   const agentScript = unpackBundle("88ec2754", "agent");
   let master = "";
-  const controlPlane = await startControlPlane({
+  const controlPlane = await startBareControlPlane({
     ...{ script: unpackBundle("88ec2754", "worker"), agentScript, folder },
     variables: { RIMROCK_OPEN: "yes" },
     logFile: join(folder, "log"),

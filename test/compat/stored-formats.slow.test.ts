@@ -3,8 +3,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { bundleIntoCache } from "../../agent/dev/bundle.mjs";
-import { type ControlPlane, startControlPlane } from "../../agent/dev/control-plane.ts";
+import type { ControlPlane } from "../../agent/dev/control-plane.ts";
 import { defined } from "../../worker/std/assert.ts";
+import { startBareControlPlane } from "../e2e/bare-control-plane.ts";
 import { endEverything } from "../e2e/harness.ts";
 import { unpackArchive, unpackBundle } from "./release-files.ts";
 
@@ -27,7 +28,7 @@ afterEach(async () => {
 async function start(folder: string, script?: string): Promise<void> {
   await plane?.stop();
   const bundles = await bundleIntoCache();
-  plane = await startControlPlane({
+  plane = await startBareControlPlane({
     script: script ?? join(bundles, "worker.mjs"),
     agentScript: join(bundles, "rimrock-agent.mjs"),
     folder: join(folder, "control-plane"),

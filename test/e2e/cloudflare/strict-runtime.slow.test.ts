@@ -3,10 +3,11 @@ import { copyFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { bundleIntoCache } from "../../../agent/dev/bundle.mjs";
-import { type ControlPlane, startControlPlane } from "../../../agent/dev/control-plane.ts";
+import type { ControlPlane } from "../../../agent/dev/control-plane.ts";
 import { StrictNetwork } from "../../../agent/dev/front-door/strict.ts";
 import { createUpstream } from "../../../agent/dev/front-door/upstream.ts";
 import { STRICT_DEFAULTS, type StrictOrder } from "../../../worker/protocol/strict.ts";
+import { startBareControlPlane } from "../bare-control-plane.ts";
 import { closeDoors, doorTo } from "../front-door/door.ts";
 import { endEverything, newFolder, ROOT } from "../harness.ts";
 import { strictControl } from "./strict.ts";
@@ -24,7 +25,7 @@ beforeAll(async () => {
   const strictScript = join(folder, "strict-worker.mjs");
   copyFileSync(join(ROOT, "test/e2e/cloudflare/strict-probe.mjs"), script);
   copyFileSync(join(await bundleIntoCache(), "strict-worker.mjs"), strictScript);
-  controlPlane = await startControlPlane({
+  controlPlane = await startBareControlPlane({
     script,
     strictScript,
     agentScript: "",

@@ -1,58 +1,61 @@
-import { spawnSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
-import { dependencies } from "../../../package.json";
+import { devDependencies, optionalDependencies } from "../../../package.json";
 import { brokenLinks } from "../../support/links.ts";
 import { strictControl } from "../cloudflare/strict.ts";
-import { endEverything, newFolder, ROOT, startProcess, succeed } from "../harness.ts";
+import { endEverything, newFolder, ROOT, startProcess, succeed, textOf } from "../harness.ts";
+import { createClusterWithAgent } from "../shared-cluster.ts";
 import { repository, serve, useRegistry } from "./package-steps.ts";
 import { expectWorkingTestKit } from "./package-test-kit.ts";
 
 afterEach(endEverything);
 useRegistry();
 
-/** npm ignores `overrides` in a dependency, so Miniflare's own workerd and ws are installed too. */
+/** npm ignores `overrides` in a dependency, so Miniflare would bring an older workerd and ws. */
 async function expectCurrentRuntime(installed: string): Promise<void> {
   const folder = newFolder();
-  // Records the ws of each module that loads one.
-  writeFileSync(
-    join(folder, "watch.cjs"),
-    `const Module = require("node:module");
-     const load = Module._load;
-     Module._load = (name, parent, ...rest) => {
-       const loaded = load(name, parent, ...rest);
-       if (name === "ws" && parent.filename.includes("/miniflare/"))
-         require("node:fs").writeFileSync(
-           "${folder}/ws",
-           Object.values(Module._cache).find(({ exports }) => exports === loaded).path,
-         );
-       return loaded;
-     };`,
+  await serve([process.execPath, join(installed, "agent/bin/rimrock.mjs")], folder);
+  expect(readFileSync(join(installed, "dist/miniflare/index.cjs"), "utf8")).not.toMatch(
+    /require\("(?:ws|undici)"\)/,
   );
-  const cli = [process.execPath, "--require", join(folder, "watch.cjs")];
-  await serve([...cli, join(installed, "agent/bin/rimrock.mjs")], folder);
-  const ws = join(readFileSync(join(folder, "ws"), "utf8"), "package.json");
-  expect(JSON.parse(readFileSync(ws, "utf8")).version).toBe(dependencies.ws);
+  const licenses = readFileSync(join(installed, "dist/THIRD-PARTY-LICENSES.txt"), "utf8");
+  expect(licenses.match(/^(?:ws|miniflare) \S+/gm)).toEqual(
+    ["ws", "miniflare"].map((name) => `${name} ${devDependencies[name]}`),
+  );
   const [wrapper] = readdirSync(folder, { recursive: true }).filter((name) =>
     name.endsWith("workerd.sh"),
   );
   const [workerd] = /(?<=^exec )\S+/m.exec(readFileSync(join(folder, wrapper), "utf8"));
   const { stdout } = spawnSync("sh", ["-c", `${workerd} --version`]);
-  expect(String(stdout).replaceAll("-", "")).toContain(dependencies.workerd.split(".")[1]);
+  expect(String(stdout).replaceAll("-", "")).toContain(optionalDependencies.workerd.split(".")[1]);
+}
+
+/** Returns the name of the file. */
+async function packInto(folder: string): Promise<string> {
+  // In a copy: packing rebuilds dist/, which the test of `wrangler dev` may be building too.
+  const cwd = repository();
+  symlinkSync(join(ROOT, "node_modules"), join(cwd, "node_modules"));
+  await succeed(startProcess("npm", ["pack", "--pack-destination", folder], { cwd }));
+  return readdirSync(folder)[0] ?? "";
+}
+
+function installedMb(cwd: string): number {
+  return Number.parseInt(
+    execFileSync("du", ["-sm", "node_modules"], { cwd, encoding: "utf8" }),
+    10,
+  );
 }
 
 // A build, two installations and three clusters take five minutes beside other tests.
 test("the npm package, in an empty folder: start, run, the SDK, the test kit, the strict mode and the docs' links", async () => {
   const folder = newFolder();
-  // In a copy: packing rebuilds dist/, which the test of `wrangler dev` may be building too.
-  const cwd = repository();
-  symlinkSync(join(ROOT, "node_modules"), join(cwd, "node_modules"));
-  await succeed(startProcess("npm", ["pack", "--pack-destination", folder], { cwd }));
-  const [tarball = ""] = readdirSync(folder);
+  const tarball = await packInto(folder);
   const url = await serve(["npx", "--yes", `./${tarball}`], folder);
 
   await succeed(startProcess("npm", ["install", "--no-save", `./${tarball}`], { cwd: folder }));
+  expect(installedMb(folder)).toBeLessThanOrEqual(200);
   writeFileSync(
     join(folder, "framework.mjs"),
     `import { Scheduler } from "rimrock/sdk";
@@ -109,6 +112,44 @@ test("the npm package, in an empty folder: start, run, the SDK, the test kit, th
   const javaFiles = (root: string) => readdirSync(`${root}/worker/sdk/java`, { recursive: true });
   expect(javaFiles(installed).sort()).toEqual(javaFiles(ROOT).sort());
 }, 900_000);
+
+test("without its optional packages, the package is small, and says how to get what is missing", async () => {
+  const cwd = newFolder();
+  const succeedWith = (program: string, ...args: string[]) =>
+    succeed(startProcess(program, args, { cwd }));
+  const tarball = await packInto(cwd);
+  writeFileSync(join(cwd, "package.json"), "{}");
+  await succeedWith("npm", "install", "--omit=optional", `./${tarball}`);
+  expect(installedMb(cwd)).toBeLessThanOrEqual(40);
+  const imports = ["sdk", "compose", "testing"].map((name) => `import "rimrock/${name}";`);
+  await succeedWith(process.execPath, "--input-type=module", "--eval", imports.join(""));
+
+  const cli = join(cwd, "node_modules/.bin/rimrock");
+  writeFileSync(
+    join(cwd, "web.ts"),
+    'export default { kind: "service", name: "web", command: "sleep 9" };',
+  );
+  writeFileSync(join(cwd, "web.yaml"), "{ kind: service, name: web, command: sleep 9 }");
+  const { url } = await createClusterWithAgent();
+  const plan = (file: string) => ["apply", "--dry-run", "--master", url, "-f", file];
+  await succeedWith(cli, ...plan("web.yaml"));
+  for (const [line, missing] of [
+    [["start", "--port", "0"], "workerd"],
+    [["demo"], "workerd"],
+    [plan("web.ts"), "esbuild"],
+  ]) {
+    const refused = startProcess(cli, line, { cwd });
+    expect(await refused.ended, textOf(refused)).toBe(1);
+    expect(textOf(refused)).toContain(
+      `needs the optional package ${missing}, which is missing: run "npm install --include=optional"`,
+    );
+  }
+  expect(existsSync(join(cwd, ".rimrock"))).toBe(false);
+
+  await succeedWith("npm", "install", "--include=optional");
+  await succeedWith(cli, ...plan("web.ts"));
+  await serve([cli], cwd);
+}, 600_000);
 
 test("what npm runs after `npm ci` in a checkout builds nothing, and needs nothing built", async () => {
   const folder = repository();

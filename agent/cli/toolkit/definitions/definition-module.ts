@@ -5,6 +5,7 @@ import { dirname, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { Plugin } from "esbuild";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
+import { requireOptional } from "../../../host/optional-package.ts";
 import { decodeText } from "../../../options/text-files.ts";
 
 /** The bundle is a cached script, which cannot use `import()`, so `boot.ts` passes its own. */
@@ -38,7 +39,7 @@ export async function runModule(path: string): Promise<Result<unknown, string>> 
 }
 
 async function bundle(path: string): Promise<string> {
-  const { build, stop } = await import("esbuild");
+  const { build, stop } = requireOptional("esbuild", "a TypeScript or JavaScript definition");
   const meta = { url: pathToFileURL(path).href, filename: path, dirname: dirname(path) };
   const { outputFiles } = await build({
     entryPoints: [path],
