@@ -48,7 +48,7 @@ function sources(): Source[] {
     for (const entry of readdirSync(join(root, folder), { withFileTypes: true })) {
       const path = `${folder}/${entry.name}`;
       if (entry.isDirectory()) walk(path);
-      else if (/\.(tsx?|mjs)$/.test(entry.name)) found.push(source(path));
+      else if (/\.(tsx?|[cm]js)$/.test(entry.name)) found.push(source(path));
     }
   };
   for (const folder of ["worker", "agent", "test"]) walk(folder);

@@ -1,4 +1,4 @@
 #!/usr/bin/env node
-import { launch } from "./launch.mjs";
+import { launch } from "./launch.cjs";
 
 await launch("rimrock-agent");

@@ -1,4 +1,3 @@
 #!/usr/bin/env node
-import { launch } from "./launch.mjs";
-
-await launch("rimrock");
+// Users' aliases and Slurm commands name this path. npm links the other one, which starts sooner.
+import "./rimrock.cjs";

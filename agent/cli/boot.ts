@@ -1,19 +1,25 @@
 /**
  * The entry of the `rimrock` command. It runs `quick.ts`, `slurm.ts` or `main.ts`, which are
  * bundled as scripts beside this file, because Node 20 has no code cache for modules.
+ * Its own bundle is CommonJS, as the launcher is.
  */
 
 import { readFileSync, writeSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { pathToFileURL } from "node:url";
 import { crc32 } from "node:zlib";
 import { cacheFolder, compileCached } from "../dev/code-cache.ts";
 import { QUICK_WORDS } from "./quick-words.ts";
 
+const UNSETTLED_EXIT_CODE = 13;
 const words = process.argv.slice(2);
 
-if (words.join() !== "--help" || !printStoredHelp()) {
+if (words.join() !== "--help" || !printStoredHelp()) void runCommand();
+
+async function runCommand(): Promise<void> {
+  // A command exits with its own code. One that waits for nothing must fail, as an ES module does.
+  process.exitCode = UNSETTLED_EXIT_CODE;
   if (QUICK_WORDS.some((word) => word === words[0])) await runScript("quick");
   if (words.includes("slurm")) await runScript("slurm");
   await runScript("main");
@@ -22,7 +28,7 @@ if (words.join() !== "--help" || !printStoredHelp()) {
 /** The list of commands would load them all, so the build has stored it. It fits one write. */
 function printStoredHelp(): boolean {
   try {
-    return writeSync(1, readFileSync(new URL("help.txt", import.meta.url))) > 0;
+    return writeSync(1, readFileSync(join(__dirname, "help.txt"))) > 0;
   } catch {
     // The script waits for a slow reader, and reports other errors.
     return false;
@@ -30,10 +36,10 @@ function printStoredHelp(): boolean {
 }
 
 async function runScript(name: "main" | "quick" | "slurm"): Promise<void> {
-  const path = fileURLToPath(new URL(`rimrock-${name}.js`, import.meta.url));
+  const path = join(__dirname, `rimrock-${name}.js`);
   const { script, isCached, save } = compileCached(path, join(cacheFolder(path), cacheName(path)));
   if (!isCached) {
-    const { cachedDataVersionTag } = await import("node:v8");
+    const { cachedDataVersionTag } = process.getBuiltinModule("node:v8");
     const tag = cachedDataVersionTag();
     process.once("exit", (code) => {
       // Success shows that the first word is a command, and that most of its code has run. If the
@@ -45,8 +51,8 @@ async function runScript(name: "main" | "quick" | "slurm"): Promise<void> {
   // `dev/bundle.mjs` wraps the script in this function.
   const load = script.runInThisContext();
   const { main } = load(
-    lazily(createRequire(import.meta.url)),
-    import.meta.url,
+    lazily(createRequire(__filename)),
+    pathToFileURL(__filename).href,
     (url: string) => import(url),
   );
   await main();

@@ -22,9 +22,9 @@ export async function runProcess(commands: readonly Command[]): Promise<never> {
   const signals = stopSignals();
   const argv = process.argv.slice(2);
   waitForFarHosts();
-  // These commands use `fetch`, whose HTTP parser is WebAssembly. Optimizing it takes long, and the
+  // This command uses `fetch`, whose HTTP parser is WebAssembly. Optimizing it takes long, and the
   // process cannot exit meanwhile. Others avoid the flag: V8 rejects cached code after any change.
-  if (["start", "demo", "cluster"].includes(argv[commandStart(argv)] ?? ""))
+  if (argv[commandStart(argv)] === "cluster")
     (await import("node:v8")).setFlagsFromString("--liftoff-only");
   const exitCode = await runCli(argv, commands, {
     terminal: processTerminal(readerGone),

@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, rmSync } from "node:fs";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { requireNode } from "../bin/launch.mjs";
+import { requireNode } from "../bin/launch.cjs";
 import { buildFacts } from "../dev/build-facts.mjs";
 
 requireNode("npm run deploy");

@@ -21,12 +21,18 @@ const WORKER_SCRIPTS = [
   "workflows/wrapped-binding",
 ];
 /** Miniflare's script is a bundle itself, in which a comment names the source of each part. */
-const PART_START = /^(?=\/\/ (?:\.\.|src)\/\S+$)/m;
+const PART_START = /^(?=\/\/ (?:\.\.|src|embed-worker:)\/\S+$)/m;
 const LIBRARY_PART = /^\/\/ \S*\/node_modules\/((?:@[^/]+\/)?[^/]+)\/\S+\n/;
 /** The progress bar for downloading a browser, which calls a removed library as it loads. */
 const SPINNER_PART = "// ../cli/dist/interactive.mjs\n";
+/**
+ * The new size of the buffer for workerd's configuration. Unless it doubles, Miniflare copies the
+ * Worker's whole bundle for every 4 kB that follow it.
+ */
+const GROWN_BUFFER = "srcBuffer.byteLength + minSize";
+const SOURCE_MAP_LINK = /^\/\/# sourceMappingURL=.*/m;
 
-/** `options`: esbuild's, for Node. Returns the result of the build. */
+/** `options`: esbuild's, for CommonJS on Node. Returns the result of the build. */
 export async function bundleMiniflare(build, { outdir, ...options }) {
   const main = createRequire(import.meta.url).resolve("miniflare");
   const folder = join(outdir, "miniflare");
@@ -34,15 +40,17 @@ export async function bundleMiniflare(build, { outdir, ...options }) {
     cpSync(join(dirname(main), path), join(folder, path));
   const notices = readFileSync(join(options.absWorkingDir, MINIFLARE_NOTICES), "utf8");
   const parts = readFileSync(main, "utf8").split(PART_START);
-  const contents = parts.filter((part) => isUsed(part, notices)).join("");
+  const used = parts.filter((part) => isUsed(part, notices)).join("");
+  if (!used.includes(GROWN_BUFFER)) throw new Error(`Miniflare no longer has "${GROWN_BUFFER}"`);
+  const contents = used.replace(GROWN_BUFFER, `2 * ${GROWN_BUFFER}`).replace(SOURCE_MAP_LINK, "");
   return await build({
     ...options,
-    stdin: { contents: contents.replace(/^\/\/# sourceMap.*/m, ""), resolveDir: dirname(main) },
+    stdin: { contents, resolveDir: dirname(main) },
     outfile: join(folder, "index.cjs"),
-    format: "cjs",
-    banner: {},
     // Only error pages and the binding for images, which we do not use, load the last three.
     external: ["workerd", "@cspotcode/source-map-support", "youch", "sharp"],
+    // undici's cookies, which we do not use, would load Node's own copy of undici.
+    define: { "globalThis.Headers": "undefined" },
     minifyWhitespace: true,
     lineLimit: 200,
   });

@@ -42,6 +42,7 @@ const BUNDLE = {
 };
 /** Output name → entry. All lie side by side: each finds the others next to its own file. */
 const COMMAND_ENTRIES = { rimrock: "agent/cli/boot.ts" };
+const COMMONJS = { format: "cjs", outExtension: { ".js": ".cjs" }, banner: {} };
 /** A script whose value is a function, which `boot.ts` compiles with a code cache and calls. */
 const COMMAND_SCRIPT = {
   outExtension: {},
@@ -53,10 +54,10 @@ const COMMAND_SCRIPT = {
   },
   footer: { js: "return module.exports; })" },
 };
-const SCRIPT_ENTRIES = {
-  "rimrock-main": "agent/cli/main.ts",
-  "rimrock-quick": "agent/cli/quick.ts",
-};
+const MAIN_ENTRIES = { "rimrock-main": "agent/cli/main.ts" };
+const QUICK_ENTRIES = { "rimrock-quick": "agent/cli/quick.ts" };
+/** Every command reads and checks its whole script. Names stay, for stack traces. */
+const MINIFIED = { minifyWhitespace: true, minifySyntax: true, lineLimit: 200 };
 const SLURM_ENTRIES = { "rimrock-slurm": "agent/cli/slurm.ts" };
 /** `boot.ts` gives every line that needs this module to the script for Slurm. */
 const SLURM_TOOLS = "./agent/cli/commands/slurm/tools.ts";
@@ -84,9 +85,7 @@ const WORKERD = {
 const WORKER = {
   ...WORKERD,
   entryPoints: WORKER_ENTRIES,
-  minifyWhitespace: true,
-  minifySyntax: true,
-  lineLimit: 200,
+  ...MINIFIED,
   sourcemap: "external",
   sourcesContent: false,
 };
@@ -185,7 +184,7 @@ export async function bundleInto(folder, { withLibraries }) {
   const { bundleMiniflare } = await import("./bundle-miniflare.mjs");
   const { bundleUi } = await import("./bundle-ui.mjs");
   const { writeLicenses } = await import("./licenses.mjs");
-  const { DIRECT_BUILTINS, LAZY_STRING_WIDTH, storeHelp } = await import("./quick-start.mjs");
+  const { LAZY_STRING_WIDTH, storeHelp } = await import("./quick-start.mjs");
   const { TEXT_LOADERS } = await import("./text-loaders.mjs");
   const common = {
     ...BUNDLE,
@@ -214,14 +213,16 @@ export async function bundleInto(folder, { withLibraries }) {
   };
   const withUrl = { ...common.define, "import.meta.url": "RIMROCK_URL" };
   const script = { ...forNode, ...COMMAND_SCRIPT, plugins: [LAZY_STRING_WIDTH], define: withUrl };
-  const [uiSources, boot, main, slurm, agent, ...others] = await Promise.all([
+  const withoutSlurm = { ...script, external: [...script.external, SLURM_TOOLS] };
+  const [uiSources, boot, main, quick, slurm, agent, ...others] = await Promise.all([
     bundleUi(build, { root: ROOT, folder: join(folder, "ui") }),
-    build({ ...forNode, entryPoints: COMMAND_ENTRIES, banner: {}, plugins: [DIRECT_BUILTINS] }),
-    build({ ...script, entryPoints: SCRIPT_ENTRIES, external: [...script.external, SLURM_TOOLS] }),
-    build({ ...script, entryPoints: SLURM_ENTRIES }),
+    build({ ...forNode, ...COMMONJS, entryPoints: COMMAND_ENTRIES }),
+    build({ ...withoutSlurm, entryPoints: MAIN_ENTRIES }),
+    build({ ...withoutSlurm, ...MINIFIED, entryPoints: QUICK_ENTRIES }),
+    build({ ...script, ...MINIFIED, entryPoints: SLURM_ENTRIES }),
     // An installed agent has no node_modules, and reads CDI specs in YAML.
     build({ ...forNode, entryPoints: NODE_ENTRIES, define, external: [] }),
-    bundleMiniflare(build, { ...forNode, outExtension: {} }),
+    bundleMiniflare(build, { ...forNode, ...COMMONJS }),
     launcher,
     gateway,
     step,
@@ -231,10 +232,11 @@ export async function bundleInto(folder, { withLibraries }) {
   ]);
   // Otherwise esbuild's own process stays for as long as this one.
   await stop();
-  const command = inputsOf([boot, main, slurm]);
+  const command = inputsOf([boot, main, quick, slurm]);
   const all = [...uiSources, ...command, ...inputsOf([agent, ...others])];
   writeLicenses(ROOT, folder, { all, agent: inputsOf([agent, launcher, gateway, step]) });
-  const scripts = Object.keys({ ...SCRIPT_ENTRIES, ...SLURM_ENTRIES }).map((name) => `${name}.js`);
+  const entries = { ...MAIN_ENTRIES, ...QUICK_ENTRIES, ...SLURM_ENTRIES };
+  const scripts = Object.keys(entries).map((name) => `${name}.js`);
   for (const name of [...scripts, "rimrock-agent.mjs", "worker.mjs"])
     escapeNonAscii(join(folder, name));
   copyFileSync(join(ROOT, OPENAPI), join(folder, "openapi.json"));

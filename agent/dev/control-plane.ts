@@ -17,9 +17,11 @@ import type { ChildProcess } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { closeSync, openSync, writeFileSync, writeSync } from "node:fs";
+import { get, type IncomingMessage } from "node:http";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { Writable } from "node:stream";
+import { text } from "node:stream/consumers";
 import type { Miniflare, MiniflareOptions, Response } from "miniflare";
 import { STRICT_HEAP_MB } from "../../worker/protocol/strict.ts";
 import { shellQuoted } from "../../worker/std/shell-words.ts";
@@ -153,9 +155,12 @@ class MiniflareControlPlane implements ControlPlane {
 
   /** The master answers every request with the mistakes in its variables, if there are any. */
   async #checkConfiguration(miniflare: Miniflare): Promise<void> {
-    const answer = await fetch(new URL("/health", await miniflare.unsafeGetDirectURL(WORKER_NAME)));
-    const lines = (await answer.text()).trim().split("\n");
-    if (!answer.ok) throw new Error(lines.join(" "));
+    const url = new URL("/health", await miniflare.unsafeGetDirectURL(WORKER_NAME));
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      get(url, { agent: false }, resolve).on("error", reject);
+    });
+    const lines = (await text(response)).trim().split("\n");
+    if (response.statusCode !== 200) throw new Error(lines.join(" "));
   }
 
   async stop(): Promise<void> {

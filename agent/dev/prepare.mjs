@@ -35,7 +35,7 @@ if (isGlobal && isTemporaryClone) {
   const installed = join(modules, "rimrock");
   if (isRoot(installed)) undoLink(modules, installed);
   else if (isRoot(env.npm_package_resolved)) await buildForGlobalInstall(installed);
-} else if (isRoot(env.npm_package_resolved) && !existsSync(`${root}dist/rimrock.mjs`)) {
+} else if (isRoot(env.npm_package_resolved) && !existsSync(`${root}dist/rimrock.cjs`)) {
   await import("./build.mjs");
 }
 

@@ -8,7 +8,7 @@ import { isObject } from "../../worker/protocol/wire/descriptor.ts";
 import { formatSpan } from "../../worker/std/readable.ts";
 
 /** The package's bundle lies two folders below its root, as this file does. */
-const COMMAND = "../../agent/bin/rimrock.mjs";
+const COMMAND = "../../agent/bin/rimrock.cjs";
 const LINES_KEPT = 100;
 /** Stopping takes about a second. After a kill, the cluster's proxy process cleans up. */
 const STOP_MS = 30_000;

@@ -1,4 +1,5 @@
-// A framework on npm mesos-framework, unmodified: runs five tasks (one fails, one is killed), reconciles, tears down.
+// A framework on npm mesos-framework, unmodified: runs five tasks (one fails, one is killed),
+// reconciles, tears down.
 // Prints one JSON line for every event that the test looks at. Arguments: host, port.
 const { Scheduler, Mesos } = require("mesos-framework");
 

@@ -81,11 +81,11 @@ test("commands that start together leave a code cache, which the next one uses",
   // Outside a checkout's own cache folder, the bundles behave as a package's do.
   const installed = newFolder();
   const bundles = await bundleIntoCache();
-  for (const name of ["rimrock.mjs", "rimrock-main.js"])
+  for (const name of ["rimrock.cjs", "rimrock-main.js"])
     cpSync(join(bundles, name), join(installed, name));
   const env = { XDG_CACHE_HOME: newFolder() };
   const run = (): Promise<TestProcess> =>
-    succeed(startProcess(process.execPath, [join(installed, "rimrock.mjs"), "help"], { env }));
+    succeed(startProcess(process.execPath, [join(installed, "rimrock.cjs"), "help"], { env }));
   const [first] = await Promise.all([run(), run(), run()]);
   const folder = join(env.XDG_CACHE_HOME, "rimrock/code");
   const files = () => readdirSync(folder).map((name) => statSync(join(folder, name)).ino);

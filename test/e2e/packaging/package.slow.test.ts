@@ -17,9 +17,8 @@ useRegistry();
 async function expectCurrentRuntime(installed: string): Promise<void> {
   const folder = newFolder();
   await serve([process.execPath, join(installed, "agent/bin/rimrock.mjs")], folder);
-  expect(readFileSync(join(installed, "dist/miniflare/index.cjs"), "utf8")).not.toMatch(
-    /require\("(?:ws|undici)"\)/,
-  );
+  const miniflare = readFileSync(join(installed, "dist/miniflare/index.cjs"), "utf8");
+  expect(miniflare.includes('require("ws")'), "it loads another ws than it bundles").toBe(false);
   const licenses = readFileSync(join(installed, "dist/THIRD-PARTY-LICENSES.txt"), "utf8");
   expect(licenses.match(/^(?:ws|miniflare) \S+/gm)).toEqual(
     ["ws", "miniflare"].map((name) => `${name} ${devDependencies[name]}`),
@@ -32,13 +31,13 @@ async function expectCurrentRuntime(installed: string): Promise<void> {
   expect(String(stdout).replaceAll("-", "")).toContain(optionalDependencies.workerd.split(".")[1]);
 }
 
-/** Returns the name of the file. */
-async function packInto(folder: string): Promise<string> {
+/** Returns the name of the file, and the build's folder. */
+async function packInto(folder: string): Promise<{ tarball: string; dist: string }> {
   // In a copy: packing rebuilds dist/, which the test of `wrangler dev` may be building too.
   const cwd = repository();
   symlinkSync(join(ROOT, "node_modules"), join(cwd, "node_modules"));
   await succeed(startProcess("npm", ["pack", "--pack-destination", folder], { cwd }));
-  return readdirSync(folder)[0] ?? "";
+  return { tarball: readdirSync(folder)[0] ?? "", dist: join(cwd, "dist") };
 }
 
 function installedMb(cwd: string): number {
@@ -51,7 +50,7 @@ function installedMb(cwd: string): number {
 // A build, two installations and three clusters take five minutes beside other tests.
 test("the npm package, in an empty folder: start, run, the SDK, the test kit, the strict mode and the docs' links", async () => {
   const folder = newFolder();
-  const tarball = await packInto(folder);
+  const { tarball, dist } = await packInto(folder);
   const url = await serve(["npx", "--yes", `./${tarball}`], folder);
 
   await succeed(startProcess("npm", ["install", "--no-save", `./${tarball}`], { cwd: folder }));
@@ -92,13 +91,20 @@ test("the npm package, in an empty folder: start, run, the SDK, the test kit, th
   const licenses = read("dist/THIRD-PARTY-LICENSES.txt");
   expect(await (await fetch(`${url}/ui/assets/licenses.txt`)).text()).toBe(licenses);
   expect(licenses).toContain(read("NOTICE"));
-  for (const name of ["rimrock-agent.mjs", "rimrock-main.js", "worker.mjs"]) {
+  const workers = readdirSync(join(installed, "dist"), {
+    recursive: true,
+    encoding: "utf8",
+  }).filter(
+    (path) => path.endsWith(".worker.js") && read(`dist/${path}`).includes("node_modules/"),
+  );
+  expect(workers).toContain("miniflare/workers/core/entry.worker.js");
+  for (const name of ["rimrock-agent.mjs", "rimrock-main.js", "worker.mjs", ...workers]) {
     const script = read(`dist/${name}`);
     const notices = name.includes("agent") ? script.slice(script.lastIndexOf("\n/*!\n")) : licenses;
     // The Worker has no comments that name its sources.
     const named =
       name === "worker.mjs"
-        ? JSON.parse(read(`dist/${name}.map`))
+        ? JSON.parse(readFileSync(join(dist, `${name}.map`), "utf8"))
             // Drizzle's own source maps point beside its package.
             .sources.map((path) => `// ${path.replace("modules/src/", "modules/drizzle-orm/")}`)
             .join("\n")
@@ -117,7 +123,7 @@ test("without its optional packages, the package is small, and says how to get w
   const cwd = newFolder();
   const succeedWith = (program: string, ...args: string[]) =>
     succeed(startProcess(program, args, { cwd }));
-  const tarball = await packInto(cwd);
+  const { tarball } = await packInto(cwd);
   writeFileSync(join(cwd, "package.json"), "{}");
   await succeedWith("npm", "install", "--omit=optional", `./${tarball}`);
   expect(installedMb(cwd)).toBeLessThanOrEqual(40);

@@ -2,11 +2,11 @@
  * What users feel of the programs' sizes. If a command has become too slow, load the new code only
  * where it is used. `.ci/run` reports the sizes themselves.
  */
-import { readFileSync, statSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { bundleIntoCache } from "../../../agent/dev/bundle.mjs";
-import { endEverything, newFolder, rimrock, startProcess, succeed } from "../harness.ts";
+import { endEverything, newFolder, rimrock, says, startProcess, succeed } from "../harness.ts";
 import { createClusterWithAgent } from "../shared-cluster.ts";
 
 afterEach(endEverything);
@@ -46,7 +46,7 @@ test("common commands take little CPU time, and make few requests", async () => 
     return JSON.parse(readFileSync(`${counter}.json`, "utf8"));
   };
   // As in an installed copy, which does not check whether the sources have changed.
-  const program = join(await bundleIntoCache(), "rimrock.mjs");
+  const program = join(await bundleIntoCache(), "rimrock.cjs");
   for (const { line, cpuMax, counts } of COMMANDS) {
     const command = [program, ...line.split(" ")];
     // This run also writes the code cache.
@@ -60,6 +60,20 @@ test("common commands take little CPU time, and make few requests", async () => 
       .soft(median, `CPU time of '${line}', relative to Node's start`)
       .toBeLessThanOrEqual(cpuMax);
   }
+});
+
+test("a local cluster starts without Node's `fetch`, so its command has a code cache", async () => {
+  const counter = join(newFolder(), "counter.cjs");
+  writeFileSync(counter, COUNTER);
+  const bundles = await bundleIntoCache();
+  const args = ["--require", counter, join(bundles, "rimrock.cjs"), "start", "--temporary"];
+  const started = startProcess(process.execPath, args);
+  await says(started, /"url"/);
+  started.child.kill("SIGINT");
+  await succeed(started);
+  const { heavy } = JSON.parse(readFileSync(`${counter}.json`, "utf8"));
+  expect(heavy.join()).not.toContain("undici");
+  expect(readdirSync(join(bundles, "code"))).toContainEqual(expect.stringMatching(/^start-/));
 });
 
 test("the stored help is the one that the commands give", async () => {

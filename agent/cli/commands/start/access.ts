@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { isWhollyOpen } from "../../../../worker/api/realms.ts";
 import { rulingOf } from "../../../../worker/api/rights/acls.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
-import { httpTransport } from "../../../../worker/sdk/transport.ts";
 import { ok } from "../../../../worker/std/result.ts";
 import { Secret } from "../../../../worker/std/secret.ts";
 import type { ClusterOptions } from "../../../dev/cluster.ts";
@@ -17,6 +16,7 @@ import type { CommandContext, Environment } from "../../toolkit/command.ts";
 import { fail } from "../../toolkit/command.ts";
 import { isLoopbackHost } from "../../toolkit/connection/cluster-url.ts";
 import { readContexts } from "../../toolkit/connection/contexts.ts";
+import { directTransport } from "../../toolkit/connection/direct.ts";
 import { connect, contextFor } from "../../toolkit/connection/target.ts";
 import { warn } from "../../toolkit/terminal/print.ts";
 import { type AccessValues, chooseRealms, type Openness } from "./realms.ts";
@@ -94,7 +94,7 @@ async function agentsPrincipal(operator: Operator): Promise<string> {
 
 /** Calls directly, so that no proxy of the environment sees the token. */
 export function administratorAt(url: string, dataDir: string): Operator {
-  return connect({ url, tokenFile: adminTokenPath(dataDir) }, () => httpTransport()).operator;
+  return connect({ url, tokenFile: adminTokenPath(dataDir) }, directTransport).operator;
 }
 
 export function reportAccess(
