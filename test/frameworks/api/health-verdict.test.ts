@@ -46,3 +46,19 @@ test("a crashing service that is stopped is suspended", async () => {
   await cluster.advance("10s");
   expect(await verdicts(1)).toEqual(["suspended"]);
 });
+
+test("a service that has recovered from two crashes is not said to keep crashing", async () => {
+  const cluster = new TestCluster({ agents: { a: "cpus:8;mem:8192" } });
+  let launches = 0;
+  cluster.tasks(() => (++launches <= 2 ? { after: "5s", exits: 1 } : {}));
+  await cluster.operator.services.deploy({ name: "web", command: "./serve" });
+  const lines = new Set();
+  for (let look = 0; look < 100; look++) {
+    await cluster.advance("1s");
+    for (const command of ["service list", "service show web"])
+      lines.add((await cluster.cli(command)).replace(/\s+/g, " "));
+  }
+  const running = [...lines].filter((it) => /\/web (is )?running/.test(it)).join("\n");
+  expect(running).not.toContain("keeps crashing");
+  expect(running).toContain("It is running again after repeated crashes (last on a: ");
+});

@@ -14,6 +14,7 @@ import type { InstanceRow } from "../core/rows.ts";
 import { instancesOfService } from "../core/selectors.ts";
 import { crashLine, pinnedText, unpinText, whyWaiting } from "../core/why.ts";
 import type { ServicesVisit } from "./asking.ts";
+import { stateOf } from "./shapes.ts";
 
 const NO_OFFER = "Waiting for an agent with enough free resources.";
 
@@ -33,7 +34,8 @@ export async function explain(
 ): Promise<Explanation> {
   const state = explainer.context.state();
   const mayHaveKept = state.targets.get(id)?.kept !== undefined;
-  const crash = crashLine(state, id, explainer.context.nowMs());
+  const nowMs = explainer.context.nowMs();
+  const crash = crashLine(state, id, nowMs, stateOf(state, id, nowMs));
   const { why, obstacles } = await explainWait(explainer, id, instance);
   const kept = why && mayHaveKept ? await explainer.keptFor(serviceClaimId(id)) : undefined;
   return { why: withFirstLine(crash, kept ? `${why} ${kept}` : why) || undefined, obstacles };

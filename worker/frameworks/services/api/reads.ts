@@ -165,7 +165,8 @@ function troubleLine(visit: ServicesVisit, id: string): string | undefined {
   const [state, nowMs] = [visit.state(), visit.nowMs()];
   const problem = shownProblemOf(state, id, nowMs);
   return (
-    crashLine(state, id, nowMs) ?? (problem && `${sentenceOf(`service.${problem.code}`, { id })}.`)
+    crashLine(state, id, nowMs, stateOf(state, id, nowMs)) ??
+    (problem && `${sentenceOf(`service.${problem.code}`, { id })}.`)
   );
 }
 

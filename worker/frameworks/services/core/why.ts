@@ -1,6 +1,7 @@
 /** What a service or an instance waits for, in one sentence. */
 
 import { shortId } from "../../../protocol/ids.ts";
+import type { ServiceState } from "../../../protocol/services/answers.ts";
 import { instanceName } from "../../../protocol/services/instance-name.ts";
 import { cutText } from "../../../std/cut-text.ts";
 import { firstLine } from "../../../std/first-line.ts";
@@ -80,8 +81,16 @@ export function whyWaiting(state: State, serviceId: string, nowMs: number): stri
   return "The service scheduler is synchronizing task states with the master.";
 }
 
-/** The first line for a service whose crashes matter more than what its next start waits for. */
-export function crashLine(state: State, serviceId: string, nowMs: number): string | undefined {
+/**
+ * The first line for a service whose crashes matter more than what its next start waits for. It
+ * must agree with `shown`, the service's state.
+ */
+export function crashLine(
+  state: State,
+  serviceId: string,
+  nowMs: number,
+  shown: ServiceState,
+): string | undefined {
   const target = state.targets.get(serviceId);
   if (target?.lastFailure === undefined || target.awaits || target.count === 0) return undefined;
   const { lastFailure, backoff, relapses, problem } = target;
@@ -101,7 +110,9 @@ export function crashLine(state: State, serviceId: string, nowMs: number): strin
     return `It kept crashing (last ${cause}); it is no longer restarted, so deploy a fix.`;
   const hasRelapsed = isSeries && nowMs < relapsingUntilMs({ target, all }, 2);
   if (isCrashing || (crashed && count > 1) || (hasRelapsed && pending.length === 0))
-    return `It keeps crashing (${formatNumber(count)} times, last ${cause}); see its logs.`;
+    return shown === "running"
+      ? `It is running again after repeated crashes (last ${cause}).`
+      : `It keeps crashing (${formatNumber(count)} times, last ${cause}); see its logs.`;
   if (crashed?.launch && !isRunning(crashed))
     return `It is starting again after a crash (${cause}).`;
   return crashed && delayedUntilMs(target) > nowMs
@@ -232,7 +243,7 @@ function loanText(state: State, instance: InstanceRow | undefined): string {
     lender?.serviceId === borrower.serviceId
       ? `instance ${instanceName(lender)} until one of the two stops`
       : `${lender?.serviceId ?? "another service"} until it exits`;
-  return ` The cluster is full, so it borrows the CPUs of ${from}.`;
+  return ` No agent has room, so it borrows the CPUs of ${from}.`;
 }
 
 function launchClause(instance: InstanceRow, { stop, tasks }: Launch): string {
