@@ -162,7 +162,7 @@ const PARTS: Readonly<Record<string, (reader: Reader) => Promise<Lines>>> = {
     const { runs, count } = await operator.runs.queue({ limit: SHOWN.pending, signal });
     const reasons = await Promise.all(runs.map(({ id }) => operator.runs.get(id, { signal })));
     const lines = runs.map(({ id, reason }, at) => `${id}: ${reasons[at]?.why ?? reason}`);
-    return [`${count} pending`, ...lines, ...more(count - lines.length, "run")];
+    return [`${count} waiting`, ...lines, ...more(count - lines.length, "run")];
   },
 };
 

@@ -1,14 +1,12 @@
 /** The CLI and the web UI take states and columns from `sdk/views/`. */
 
-import { fileURLToPath } from "node:url";
-import { runInNewContext } from "node:vm";
-import { build } from "esbuild";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { LOST_CONNECTION } from "../../worker/protocol/records/agent-state.ts";
 import { agentWord } from "../../worker/sdk/views/agent.ts";
 import * as serviceView from "../../worker/sdk/views/service.ts";
 import { filterWord, stateCounts } from "../../worker/sdk/views/states.ts";
 import { app, openShell } from "../frameworks/api/shell.ts";
+import { loadUiModule } from "../ui/load-module.ts";
 
 let shell: Awaited<ReturnType<typeof openShell>>;
 const out = async (line) => (await shell.start(line).end()).out;
@@ -32,19 +30,8 @@ function declare(table, name, entry) {
 
 /** Loads the UI's page of services, on the same view as the CLI in this process. */
 async function uiCell(head, service) {
-  const page = new URL("../../worker/ui/pages/services/services.tsx", import.meta.url);
-  const { outputFiles } = await build({
-    entryPoints: [fileURLToPath(page)],
-    external: ["*/views/service.ts", "*/editor.tsx", "*.css"],
-    bundle: true,
-    format: "cjs",
-    write: false,
-  });
-  const { columns } = runInNewContext(`${outputFiles[0].text}; module.exports`, {
-    ...{ URL, TextEncoder, TextDecoder, module: {}, setInterval: () => {} },
-    location: new URL("http://cluster.test/ui/services"),
-    require: (path) => (path.endsWith("/views/service.ts") ? serviceView : {}),
-  });
+  const shared = { "/views/service.ts": serviceView };
+  const { columns } = await loadUiModule("pages/services/services.tsx", shared);
   return columns.find((column) => column.head === head).cell(service);
 }
 
@@ -65,17 +52,17 @@ test("a state that is declared once appears in the CLI and in the UI", async () 
 });
 
 test.each([
-  ["service list", /\/web +pending/],
-  ["service instances web", / pending /],
-  ["service show web", /is pending/],
-  ["why web", /is pending/],
-  ["job list --state failing,pending", /backup +pending/],
-  ["job list --state waiting", /backup +pending/],
-  ["job history backup --state pending", /Z +pending/],
-  ["job show backup", /is pending/],
-  ["runs list", /report-\w+ +PENDING +1 pending/],
-  ["status", /services +1 pending\njobs +1 pending/],
-])("%s calls work without an agent pending", async (line, expected) => {
+  ["service list", /\/web +waiting/],
+  ["service instances web", / waiting /],
+  ["service show web", /is waiting/],
+  ["why web", /is waiting/],
+  ["job list --state failing,pending", /backup +waiting/],
+  ["job list --state waiting", /backup +waiting/],
+  ["job history backup --state pending", /Z +waiting/],
+  ["job show backup", /is waiting/],
+  ["runs list", /report-\w+ +WAITING +1 waiting/],
+  ["status", /services +1 waiting\njobs +1 waiting/],
+])("%s calls work without an agent waiting", async (line, expected) => {
   expect(await out(line)).toMatch(expected);
 });
 
@@ -89,6 +76,8 @@ test.each([
   ["job list", "waiting"],
   ["runs show filler", "WAITING"],
   ["why run filler", "pending"],
+  ["why web", "pending"],
+  ["why job backup", "pending"],
 ])("%s --json has the state %s", async (line, state) => {
   expect([JSON.parse(await out(`${line} --json`))].flat()).toMatchObject([{ state }]);
 });

@@ -64,12 +64,12 @@ export const roleErrors = withStatus(400, {
   WEIGHT_INVALID: ({ role, weight }: Role & { weight: number }) =>
     `The weight of role '${role}' is ${weight}; set a number above 0.`,
   PRIORITY_INVALID: ({ role, priority, most }: Role & { priority: number; most: number }) =>
-    `The priority of role '${role}' is ${priority}; set a whole number from ${-most} to ` +
-    `${most}. Roles with a higher priority get resources first.`,
+    `The priority of team '${role}' is ${priority}; set a whole number from ${-most} to ` +
+    `${most}. Teams with a higher priority get resources first.`,
   NOTICE_INVALID: ({ role, seconds, most }: Role & { seconds: number; most: number }) =>
     `The preemption notice of role '${role}' is ${seconds} seconds; set 0 to ${most} seconds.`,
   PERSON_LIMIT_INVALID: ({ role, problem }: Role & { problem: string }) =>
-    `The limit for each person in role '${role}' ${problem}.`,
+    `The limit for each person in team '${role}' ${problem}.`,
 });
 
 export const policyErrors = withStatus(400, {
@@ -96,7 +96,7 @@ type QuotaValue = Role & { part: "guarantees" | "limits"; kind: string; value: n
 const units = (thousandths: number): number => thousandths / 1_000;
 
 const overCapacity = (error: { kind: string; guaranteed: number; capacity: number }): string =>
-  `The guarantees of all roles would total ${units(error.guaranteed)} ${error.kind}, but the ` +
+  `The guarantees of all teams would total ${units(error.guaranteed)} ${error.kind}, but the ` +
   `cluster has only ${units(error.capacity)}. Lower the guarantees, add agents, or set ` +
   "'force'.";
 
@@ -110,13 +110,13 @@ export const quotaErrors = {
     QUOTA_ROLE_TWICE: ({ role }: Role) =>
       `The role '${role}' is listed twice. List each role only once.`,
     QUOTA_VALUE_INVALID: ({ role, part, kind, value, most }: QuotaValue & { most?: number }) =>
-      `Invalid ${part} for role '${role}': ${kind} is ${value}; set a number of ` +
+      `Invalid ${part} for team '${role}': ${kind} is ${value}; set a number of ` +
       `${most === undefined ? "0 or more" : `at most ${most}`}.`,
     QUOTA_GUARANTEE_ABOVE_LIMIT: (error: Limit & { guarantee: number }) =>
       `The ${error.kind} guarantee of role '${error.role}' (${units(error.guarantee)}) would ` +
       `exceed its limit (${units(error.limit)}). Raise the limit or lower the guarantee.`,
     QUOTA_LIMIT_BELOW_CONSUMPTION: (error: Limit & { consumed: number }) =>
-      `Role '${error.role}' is already allocated ${units(error.consumed)} ${error.kind}, ` +
+      `Team '${error.role}' is already allocated ${units(error.consumed)} ${error.kind}, ` +
       `more than the new limit of ${units(error.limit)}. Stop some of its tasks first, or ` +
       "set 'force'.",
     QUOTA_EXCEEDS_CAPACITY: overCapacity,
@@ -167,9 +167,10 @@ export const maintenanceErrors = withStatus(400, {
 });
 
 /** Suggests the nearest name, or else the command and the call that list all names. */
-export function nameHint(noun: "framework" | "agent" | "role", meant?: string): string {
+export function nameHint(noun: "framework" | "agent" | "team", meant?: string): string {
   if (meant !== undefined) return `Did you mean '${meant}'?`;
-  return `To list the ${noun}s, use 'rimrock ${noun} list' (GET_${noun.toUpperCase()}S).`;
+  const call = noun === "team" ? "GET_ROLES" : `GET_${noun.toUpperCase()}S`;
+  return `To list the ${noun}s, use 'rimrock ${noun} list' (${call}).`;
 }
 
 const nameOf = ({ agentId, hostname }: NamedAgent): string => hostname ?? agentId;
@@ -268,8 +269,7 @@ export const questionErrors = withStatus(400, {
   AGENT_NAME_UNKNOWN: ({ name, meant }: UnknownName) =>
     `There is no agent '${name}'. ${nameHint("agent", meant)}`,
   ROLE_NAME_UNKNOWN: ({ name, meant }: UnknownName) =>
-    `There is no role '${name}': no framework uses it, and it has no quota or other ` +
-    `settings. ${nameHint("role", meant)}`,
+    `There is no team '${name}': it has no work, quota or other settings. ${nameHint("team", meant)}`,
   FRAMEWORK_NAME_AMBIGUOUS: ({ name, ids }: AmbiguousName) =>
     `Several frameworks are named '${name}'. Use one of their IDs: ${ids.join(", ")}.`,
   AGENT_NAME_AMBIGUOUS: ({ name, ids }: AmbiguousName) =>

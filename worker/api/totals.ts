@@ -50,7 +50,7 @@ export const TOTALS = {
     15_000,
     'Choose a port below 10000, or set "portDefinitions": [] if the service needs no port',
   ),
-  serviceRoles: count("roles of services", 1_500, "Use a role that another service already uses"),
+  serviceRoles: count("roles of services", 1_500, "Use a team that another service already uses"),
   oldVersionBytes: size(
     "old versions of services",
     1_536 * MB,
@@ -63,7 +63,7 @@ export const TOTALS = {
   ),
   jobs: count("jobs", 300_000, DELETE_JOBS),
   jobBytes: size("job definitions", 1_536 * MB, DELETE_JOBS),
-  jobRoles: count("roles of jobs", 150, "Use a role that another job already uses"),
+  jobRoles: count("roles of jobs", 150, "Use a team that another job already uses"),
   jobRuns: count("active runs of jobs", 30_000, END_JOB_RUNS),
   scheduledRuns: count(
     "active runs of jobs, counted when a schedule starts a run",
@@ -74,7 +74,7 @@ export const TOTALS = {
   runs: count("active runs", 15_000, END_RUNS),
   runTasks: count("tasks of active runs", 30_000, END_RUNS),
   runBytes: size("definitions of active runs", 384 * MB, END_RUNS),
-  runRoles: count("roles of active runs", 150, "Use a role that another run already uses"),
+  runRoles: count("roles of active runs", 150, "Use a team that another run already uses"),
   frameworks: count("frameworks", 4_500, REMOVE_FRAMEWORKS),
   frameworkRoles: count("roles of frameworks", 15_000, REMOVE_FRAMEWORKS),
   frameworkBytes: size("framework descriptions", 3 * MB, REMOVE_FRAMEWORKS),

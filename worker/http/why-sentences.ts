@@ -339,7 +339,7 @@ function heldWords({ claim, holder, until_seconds: until, kept }: Of<"HELD_FOR_C
   const backfill = until === undefined ? "" : ", or set a time limit that ends before then";
   return {
     text: `The free resources are held for ${name}${role}${start}.`,
-    help: `Wait for that work to start${backfill}. To see the queue, run: rimrock claim list`,
+    help: `Wait for that work to start${backfill}. To see what each team waits for, run: rimrock team list`,
   };
 }
 

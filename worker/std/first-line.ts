@@ -10,6 +10,8 @@ export const FIRST_LINE_MAX = 120;
 /** Longer words are IDs or host names. */
 const NAME = /\S{16,64}/g;
 const NAMES_MAX = 3;
+/** Nothing can be reserved for `*`, so services that may need a reservation get this role. */
+export const RESERVING_ROLE = "marathon";
 
 /** Rimrock's own lines fit. One that quotes a task, or comes from an older master, may be cut. */
 export function firstLine(reason = ""): string {
@@ -26,5 +28,12 @@ export function withFirstLine(line: string | undefined, details = ""): string {
 
 /** Users know a role as their team. */
 export function teamName(role: string): string {
+  if (role === RESERVING_ROLE) return "the default team of services";
   return role === "*" ? "the default team" : `team ${role}`;
+}
+
+/** For a list of teams, where the name is needed to type a command. */
+export function teamLabel(role: string): string {
+  if (role === RESERVING_ROLE) return `${role} (default for services)`;
+  return role === "*" ? "* (default)" : role;
 }

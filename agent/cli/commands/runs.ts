@@ -114,7 +114,7 @@ async function readDefinition(context: CommandContext, options: PublishOptions):
 const list = defineList({
   name: "runs list",
   changedBy: ["run", "task"],
-  summary: "List pending and running detached runs",
+  summary: "List waiting and running detached runs",
   description: `A detached run is a one-off command that the cluster manages, so it keeps running after you
 close the terminal. Start one with "rimrock run --detach" or "rimrock runs submit".`,
   flags: { all: { kind: "switch", short: "a", help: "include finished runs" } },
@@ -137,7 +137,7 @@ close the terminal. Start one with "rimrock run --detach" or "rimrock runs submi
       wide: runTable.wide,
       empty: all
         ? "there are no runs; start one with: rimrock run --detach -- hostname"
-        : "no runs are pending or running; use --all to include finished runs",
+        : "no runs are waiting or running; use --all to include finished runs",
     });
   },
 });
@@ -183,7 +183,7 @@ const retry = defineCommand({
   summary: "Run the failed and killed instances of a finished run again",
   description: `The run returns to the queue under the same ID. Instances that succeeded are not repeated; the
 others keep their numbers and parameters. --retries and --timeout count from the start again.
-For a run that is held after an import, this starts its pending instances.`,
+For a run that is held after an import, this starts its waiting instances.`,
   operands,
   examples: ["rimrock runs retry align", "rimrock runs retry align-5f3a9c1e --json"],
   run: async (_values, context) => {
@@ -200,8 +200,8 @@ const holdCommands = (["hold", "release"] as const).map((verb) =>
     name: `runs ${verb}`,
     summary:
       verb === "hold"
-        ? "Keep the pending instances of a run from starting; running ones continue"
-        : "Let the pending instances of a held run start",
+        ? "Keep the waiting instances of a run from starting; running ones continue"
+        : "Let the waiting instances of a held run start",
     operands,
     examples: [`rimrock runs ${verb} align`],
     run: async (_values, context) => {
@@ -215,7 +215,7 @@ const holdCommands = (["hold", "release"] as const).map((verb) =>
 
 const kill = defineCommand({
   name: "runs kill",
-  summary: "Stop detached runs: cancel pending tasks and kill running ones",
+  summary: "Stop detached runs: cancel waiting tasks and kill running ones",
   flags: {
     instance: {
       kind: "integer",

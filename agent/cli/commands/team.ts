@@ -11,7 +11,7 @@ import {
   teamSettingRows,
 } from "../../../worker/sdk/views/team.ts";
 import { parseDurationMs } from "../../../worker/std/duration.ts";
-import { firstLine } from "../../../worker/std/first-line.ts";
+import { firstLine, teamLabel } from "../../../worker/std/first-line.ts";
 import { formatAmounts } from "../../../worker/std/readable.ts";
 import { shellLine } from "../../../worker/std/shell-words.ts";
 import { confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
@@ -41,7 +41,7 @@ const list = defineList({
   name: "team list",
   changedBy: ["audit", "framework", "task"],
   summary: "List what each team uses, its fair share, and what it waits for",
-  description: `Work that names no team belongs to the team *. The numbers of a team include its subteams.
+  description: `Work that names no team belongs to a default team. The numbers of a team include its subteams.
 
   USES        what its tasks are allocated and what is reserved for it, without spare CPUs
   FAIR SHARE  its part, by weight, of the machines that it may use, up to its limit; a team
@@ -57,7 +57,7 @@ const list = defineList({
     return printListing(context, {
       items: teams,
       columns: {
-        TEAM: ({ name }) => name,
+        TEAM: ({ name }) => teamLabel(name),
         WEIGHT: ({ settings }) => String(settings.weight),
         ...teamNumberColumns,
       },

@@ -225,7 +225,7 @@ an archive, upload it to the new volume, and attach that.`,
     const pending = volumes.find(({ state }) => state === "creating");
     if (pending === undefined) return printDone(context, names.join("\n"), { volumes });
     return fail(
-      `${pending.name} is still pending. ${pending.why} ` +
+      `${pending.name} is still waiting. ${pending.why} ` +
         `To cancel the request, run: rimrock volume delete ${names.join(" ")}`,
     );
   },

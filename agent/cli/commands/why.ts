@@ -1,6 +1,8 @@
 /** `why NAME`, and the subcommands that query `/why` and print what prevents an offer. */
 
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
+import { teamAmountsText } from "../../../worker/sdk/views/team.ts";
+import { teamName } from "../../../worker/std/first-line.ts";
 import { formatAmounts, formatCount } from "../../../worker/std/readable.ts";
 import {
   type CommandContext,
@@ -21,8 +23,9 @@ const RESOURCES = /^$|^\s*\[|[;=,]|^[^:]*:[^:]*$/;
 async function printWhy(question: rimrock.Why, context: CommandContext): Promise<number> {
   const answer = await context.operator.allocation.why(question);
   const { terminal, json } = context;
+  const team = (question.framework ?? question.resources) ? undefined : question.role;
   terminal.out(
-    json ? `${JSON.stringify(plain(answer), null, 2)}\n` : await whyText(answer, context),
+    json ? `${JSON.stringify(plain(answer), null, 2)}\n` : await whyText(answer, context, team),
   );
   return 0;
 }
@@ -33,15 +36,23 @@ function plain(answer: rimrock.WhyAnswer): unknown {
   return { standings: [], ...answer, groups };
 }
 
-async function whyText(answer: rimrock.WhyAnswer, context: CommandContext): Promise<string> {
+/** With a `team`, its three numbers replace the shares by which frameworks are ordered. */
+async function whyText(
+  answer: rimrock.WhyAnswer,
+  context: CommandContext,
+  team: string | undefined,
+): Promise<string> {
   const { terminal, operator } = context;
   const dim = (text: string): string => paint(terminal, "dim", text);
   const lines: string[] = [];
   if (answer.agent !== undefined) lines.push(...agentLines(answer.agent), "");
   const standings = answer.standings ?? [];
-  for (const standing of standings.slice(0, STANDINGS_SHOWN)) {
-    lines.push(standingLine(standing, answer));
-    lines.push(...dueLines(standing));
+  const shown = standings.slice(0, STANDINGS_SHOWN);
+  if (team !== undefined) lines.push(...(await teamLines(team, shown, context)));
+  for (const standing of shown) {
+    const share = team === undefined ? `${shareText(standing)}; ` : "";
+    lines.push(`${clientText(standing.client)}: ${share}${offersText(standing, answer)}`);
+    if (team === undefined) lines.push(...dueLines(standing));
     const { problem } = standing;
     if (problem === undefined) continue;
     lines.push(`  ${paint(terminal, "yellow", problem.reason)}  ${problem.text ?? ""}`);
@@ -87,21 +98,42 @@ function agentLines({
   return [...lines, `  scheduled maintenance ${when}; the agent's resources are still offered`];
 }
 
-function standingLine(standing: rimrock.WhyStanding, answer: rimrock.WhyAnswer): string {
-  const { client, share, role_share, role_weight, role_priority, outstanding_offers } = standing;
-  const { last_offer_seconds: last } = standing;
+/** For the team, and for the subteams in which the frameworks run. */
+async function teamLines(
+  team: string,
+  standings: readonly rimrock.WhyStanding[],
+  { operator }: CommandContext,
+): Promise<string[]> {
+  const lines = (await operator.teams.list()).flatMap(({ name, uses, fairShare, waitsFor }) => {
+    const standing = standings.find(({ client }) => client.role === name);
+    if (name !== team && !standing) return [];
+    const [used, share, wanted] = [uses, fairShare, waitsFor]
+      .map(teamAmountsText)
+      .map((it) => (it === "-" ? "nothing" : it));
+    const past = standing?.role_past_share;
+    const before = past === undefined ? "" : `; past use ${percent(past)}`;
+    return `${teamName(name)} uses ${used}; fair share ${share}; waits for ${wanted}${before}`;
+  });
+  return lines.length > 0 ? [...lines, ""] : [];
+}
+
+function shareText(standing: rimrock.WhyStanding): string {
+  const { client, share, role_share, role_weight, role_priority } = standing;
   const weight = role_weight === 1 ? "" : `, weight ${role_weight}`;
   const priority = role_priority === 0 ? "" : `, priority ${role_priority}`;
+  const role = `role ${topOf(client.role)}: ${percent(role_share)}${weight}${priority}`;
+  return `share of the cluster ${percent(share)} (${role})`;
+}
+
+function offersText(standing: rimrock.WhyStanding, answer: rimrock.WhyAnswer): string {
+  const { outstanding_offers, last_offer_seconds: last } = standing;
   const offers = counted(outstanding_offers, "pending offer");
   const up = span(answer.master_up_seconds);
   const since =
     last === undefined
       ? `no offers since the master started ${up} ago`
       : `last offer ${span(last)} ago`;
-  return (
-    `${clientText(client)}: share of the cluster ${percent(share)} (role ${topOf(client.role)}: ` +
-    `${percent(role_share)}${weight}${priority}); ${offers}, ${since}`
-  );
+  return `${offers}, ${since}`;
 }
 
 /** Nothing for a role that neither uses nor claims resources. */
@@ -211,7 +243,7 @@ const whyAgent = defineCommand({
 
 const why = defineCommand({
   name: "why",
-  summary: "Explain why a service, job, run or task is pending or failing",
+  summary: "Explain why a service, job, run or task is waiting or failing",
   description: `Prints the object's state, the reason for it, and the commands to try next. For an agent, a
 framework or a role, it explains which resources are offered to which scheduler. The exit code
 is 0 whether or not the object is healthy.

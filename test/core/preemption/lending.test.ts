@@ -32,8 +32,8 @@ test("a plan says that a service may preempt, if its role has lent the room", as
     await cluster.request("POST", "/services", app(`/${role}`, { role, cpus: 2, instances: 0 }));
   const planOf = async (change: string) => (await rimrock(`service scale ${change} --plan`)).out;
   expect(await planOf("prod 2")).toMatch(/may preempt: Team 'prod' has lent .* preemptible teams/);
-  expect(await planOf("prod 3")).toMatch(/may stay pending: .* may preempt .* 2 of its 3/s);
-  expect(await planOf("other 2")).toContain("may stay pending:");
+  expect(await planOf("prod 3")).toMatch(/may keep waiting: .* may preempt .* 2 of its 3/s);
+  expect(await planOf("other 2")).toContain("may keep waiting:");
   expect(await planOf("other 2")).not.toContain("preempt");
   await rimrock("role preemptible batch=off");
   expect(await planOf("prod 2")).not.toContain("preempt");

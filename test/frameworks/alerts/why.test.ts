@@ -7,7 +7,7 @@ const FINE = /no problems found/;
 const api = { kind: "service", name: "shop/api", command: "api", cpus: 1 };
 const job = { kind: "job", name: "render", role: "batch", command: "render", cpus: 2 };
 
-test("a job whose instances were preempted is pending", async () => {
+test("a job whose instances were preempted is waiting", async () => {
   const { cluster, headline, submit } = openKit();
   await cluster.cli("role preemptible batch=1s");
   await cluster.cli("role priority prod=10");
@@ -18,7 +18,7 @@ test("a job whose instances were preempted is pending", async () => {
   await submit({ role: "prod", cpus: 2 });
   expect(await headline("job render")).toBe("job render is running");
   await submit({ role: "prod", cpus: 2 });
-  expect(await headline("job render")).toBe("job render is pending");
+  expect(await headline("job render")).toBe("job render is waiting");
 });
 
 test.each([

@@ -66,7 +66,7 @@ test("a waiting run shows in the list, in why, in the metrics and in the events"
   expect(await rimrock("why claim solver")).toBe(shown);
   expect(await rimrock("claim show old")).toContain("Only work that is waiting has a claim.");
   expect(await rimrock(`describe run:${id}`)).toBe(shown);
-  expect(await rimrock(`why ${id}`)).toContain(`run ${id} is pending`);
+  expect(await rimrock(`why ${id}`)).toContain(`run ${id} is waiting`);
   expect(await rimrock("why task cpus:1")).toContain(
     `The free resources are held for run ${id} in the team 'lab', which is expected to start within 10 min.`,
   );

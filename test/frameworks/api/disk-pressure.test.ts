@@ -40,7 +40,7 @@ test("status names the largest volume that the agent can measure", async () => {
   };
   const [concern] = await cluster.until(surveyDisks(get, systemClock));
   expect(concern.why).toMatch(
-    /service \/shop\/large in team \S+, uses 2 GB, and has reserved 10 MB/,
+    /service \/shop\/large in the default team of services, uses 2 GB, and has reserved 10 MB/,
   );
   expect((await cli("status")).out).toContain("agent a is filling up");
 });

@@ -73,19 +73,19 @@ type Scene = Awaited<ReturnType<typeof open>>;
 /** Each prepares the cluster, and returns the fields of work that then has to wait. */
 const SITUATIONS: Record<string, [cause: RegExp, prepare: (scene: Scene) => Promise<object>]> = {
   "tasks without a time limit": [
-    /The cluster is full; it waits for up to \d running tasks? to end/,
+    /No agent has room; it waits for up to \d running tasks? to end/,
     ({ fill }) => fill().then(() => ({})),
   ],
   "tasks with a time limit": [
-    /The cluster is full; it starts within 10 min\./,
+    /No agent has room; it starts within 10 min\./,
     ({ fill }) => fill({ timeLimitSeconds: 600 }).then(() => ({})),
   ],
   services: [
-    /The cluster is full \(needs 1 cpu\); stop other work that has the CPUs/,
+    /No agent has room \(needs 1 cpu\); stop other work that has the CPUs/,
     ({ submit }) => submit("service", { name: "web", cpus: 4, instances: 2 }).then(() => ({})),
   ],
   "a team with a smaller share": [
-    /The cluster is full; its team has its fair share of 4 cpus \(uses 7\), so team ml goes first\./,
+    /No agent has room; its team has its fair share of 4 cpus \(uses 7\), so team ml goes first\./,
     async ({ cluster, submit, fill }) => {
       await submit("run", { name: "own", instances: 7 });
       await fill({ instances: 20 });
@@ -267,9 +267,18 @@ test.each(["drf", "drf --half-life 10min"])(
     for (const share of [ml, shop])
       expect(await rimrock("role list -o wide")).toContain(` ${share}% `);
     await check("run", id, /fair share of 2\.\d+ cpus \(uses 8\), so team ml goes first/);
-    expect(await rimrock("why role ml")).toContain(`(role ml: ${ml} %`);
+    expect(await rimrock("why framework runs")).toContain(`(role ml: ${ml} %`);
   },
 );
+
+test("a reason counts the tasks in the way once", async () => {
+  const { cluster, get, submit, fill } = await open();
+  await fill();
+  await submit("run");
+  await cluster.advance(30_000);
+  const [{ reason }] = (await get("/claims")).claims;
+  expect(reason.match(/up to \d/g), reason).toHaveLength(1);
+});
 
 test("an offer that is not used adds nothing to a share", async () => {
   const { cluster, get } = await open();

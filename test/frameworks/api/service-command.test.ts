@@ -68,7 +68,7 @@ describe("a plan", () => {
     const exact = app("web", { cpus: 8, role: "other", constraints: [["rack", "IS", "2.5"]] });
     expect(await deploy(exact, "--wait")).toMatchObject({ code: 0 });
     expect((await deploy({ ...exact, cmd: "new" }, "--plan")).out).toContain("borrow the CPUs");
-    expect((await deploy(app("more"), "--plan")).out).toContain("may stay pending");
+    expect((await deploy(app("more"), "--plan")).out).toContain("may keep waiting");
     expect((await deploy({ ...exact, constraints: [["rack", "IS", "3"]] }, "--plan")).code).toBe(1);
   });
 
@@ -78,7 +78,7 @@ describe("a plan", () => {
     const planOf = async (file: object) => (await deploy(file, "--plan")).out;
     const web = app("web", { role: "team/a", instances: 2 });
     const more = app("more", { role: "team/b" });
-    expect(await planOf([web, more])).toMatch(/^[^:]*\/more[^:]*may stay pending: .*team 'team'/);
+    expect(await planOf([web, more])).toMatch(/^[^:]*\/more[^:]*may keep waiting: .*team 'team'/);
     await deploy(web);
     expect(await planOf(more)).toContain("CPU quota in team 'team': needs 1, none is left");
     expect(await planOf({ ...web, cmd: "new" })).toContain("keeping at least 1 running");
@@ -107,7 +107,7 @@ test("a service that waits says why, and starts when an agent joins", async () =
   expect([await why("limited"), await why("big"), await why("picky")]).toMatchInlineSnapshot(`
     [
       "Needs 1 cpu, but the quota of team team (1.5) is in use; stop other work, or raise the quota. Needs 1 cpu, but the team 'team' has a quota limit of 1.5, of which services, reservations and earlier waiting work take 1. Stop some of that work, or raise the limit (see: rimrock team list).",
-      "The cluster is full (needs 8 cpus); stop other work that has the CPUs, or add agents. Insufficient CPU on agent agent-1: needs 8, only 7 is free.",
+      "No agent has room (needs 8 cpus); stop other work that has the CPUs, or add agents. Insufficient CPU on agent agent-1: needs 8, only 7 is free.",
       "Agent agent-1 is excluded by the constraint rack:IS:3.",
     ]
   `);

@@ -140,6 +140,18 @@ test("a guarantee is the reason only if the waiting work has none", async () => 
   expect((await claimOf("bio")).waits_for).toMatchObject({ cause: "TURN", role: "lab" });
 });
 
+test("a team that has nothing in the queue is not said to go first", async () => {
+  const { cluster, claimOf, finish } = await fullCluster();
+  runFramework(cluster.plane, "plain", "ops", { cpus: 1, mem: 64 }).catch((it) =>
+    cluster.plane.clock.fail(it),
+  );
+  await cluster.advance(2_000);
+  await finish(1);
+  const { reason, waits_for } = await claimOf("big");
+  expect(waits_for).toMatchObject({ role: "ops" });
+  expect(reason).not.toContain("goes first");
+});
+
 test("a framework in the claim's own role is named", async () => {
   const { cluster, rimrock, claimOf, finish } = await fullCluster();
   runFramework(cluster.plane, "plain", "big", { cpus: 1, mem: 64 }).catch((it) =>

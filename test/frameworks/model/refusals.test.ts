@@ -50,7 +50,7 @@ test.each<[string, object]>([
     "422 /acceptedResourceRoles acceptedResourceRoles can",
     { role: "*", acceptedResourceRoles: ["a"] },
   ],
-  ["422 /role A role name", { role: "-a" }],
+  ["422 /role A team name", { role: "-a" }],
   ["422 /uris may not be set", { uris: ["/a"], fetch: [{ uri: "/b" }] }],
   ["422 /fetch(0)/destPath", { fetch: [{ uri: "/b", destPath: "../b" }] }],
   ["422 /storeUrls the artifact store is not", { storeUrls: ["a"] }],

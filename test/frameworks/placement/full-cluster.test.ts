@@ -362,7 +362,7 @@ describe("people see", () => {
     ["an update beside spare runs", {}, "spare runs"],
   ])("no warning for %s", async (_, strategy, queue) => {
     const { plan } = await fullCluster([strategy], { agents: ["a"], queue });
-    expect(await plan({ command: "v2" })).not.toMatch(/pending/);
+    expect(await plan({ command: "v2" })).not.toMatch(/keep waiting/);
   });
 
   test("no warning for the fix of a service that is in its backoff", async () => {
@@ -371,8 +371,8 @@ describe("people see", () => {
     });
     crash();
     await cluster.advance("10s");
-    expect(await plan({ command: "v2" })).not.toMatch(/pending/);
-    expect(await plan({ name: "other" })).toMatch(/may stay pending/);
+    expect(await plan({ command: "v2" })).not.toMatch(/keep waiting/);
+    expect(await plan({ name: "other" })).toMatch(/may keep waiting/);
   });
 
   test("what a drain would wait for", async () => {

@@ -50,13 +50,13 @@ test("run --detach prints the id and how to follow it, and runs wait gives the e
 test("a waiting run is listed, explained and cancelled, but not by a name that two share", async () => {
   const { api, rimrock } = await startCommands();
   const { id } = await api.create({ command: "huge", cpus: 99 });
-  expect((await rimrock("runs", "list")).out).toMatch(/huge-\w+ +PENDING/);
+  expect((await rimrock("runs", "list")).out).toMatch(/huge-\w+ +WAITING/);
   expect((await rimrock("runs", "show", "huge")).out).toContain(
     "Insufficient CPU on agent agent-1: needs 99",
   );
   for (const words of [["logs"], ["task", "kill"]])
     expect((await rimrock(...words, id)).err).toContain(`rimrock runs kill ${id}`);
-  expect((await rimrock("logs", "huge")).err).toContain(`run ${id} is pending`);
+  expect((await rimrock("logs", "huge")).err).toContain(`run ${id} is waiting`);
   expect((await rimrock("runs", "kill", "")).code).toBe(1);
   await api.create({ command: "huge", cpus: 99 });
   expect((await rimrock("runs", "kill", "huge")).code).toBe(1);

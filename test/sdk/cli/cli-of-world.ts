@@ -1,7 +1,7 @@
 /** The command line on a real master in this process, after the lines of a transcript. */
 import { createCounters } from "../../../worker/core/state/counters.ts";
 import { LongReads } from "../../../worker/durable/long-reads.ts";
-import { askRimrock } from "../../../worker/durable/reads.ts";
+import { askRimrock, readLong } from "../../../worker/durable/reads.ts";
 import { Slices } from "../../../worker/durable/slices.ts";
 import { systemRuntime } from "../../../worker/runtime/runtime.ts";
 import { edge } from "../../http/edge.ts";
@@ -16,13 +16,17 @@ export function cliOf(...lines: readonly string[]): {
   const world = new World();
   for (const line of lines) play(world, line);
   const reads = new LongReads(new Slices(systemRuntime), systemRuntime);
+  const reading = () => {
+    const { state, nowMs } = world.host;
+    return { principal: {}, state, nowMs, counters: createCounters(), shell: {}, loggingLevel: 0 };
+  };
   const { request } = edge({
     master: {
-      ask: (_principal, call) => {
-        const { state, nowMs } = world.host;
-        const reading = { principal: {}, state, nowMs, counters: createCounters() };
-        return askRimrock(reads, () => ({ ...reading, shell: {}, loggingLevel: 0 }), call);
-      },
+      ask: (_principal, call) => askRimrock(reads, reading, call),
+      readLong: async (_principal, call, encoding) =>
+        new Response(await reads.body(() => readLong(reading(), call, encoding)), {
+          headers: { "Content-Type": encoding },
+        }),
     },
   });
   const cli = new FakeCli();

@@ -5,7 +5,7 @@ import { expandAliases } from "../../../agent/cli/toolkit/command-line/aliases.t
 import { parseCommandLine } from "../../../agent/cli/toolkit/command-line/parse.ts";
 import { TestCluster } from "../../../agent/testing/index.ts";
 
-const INTERNAL = /\b(?:(?:sub)?roles?|groups?|principals?|claims?|due|holding|marathon)\b/i;
+const INTERNAL = /\b(?:(?:sub)?roles?|groups?|principals?|claims?|due|holding|marathon|pending)\b/i;
 
 test("the everyday commands use no internal word on a full cluster", async () => {
   const cluster = new TestCluster({ agents: { a: "cpus:4;mem:8192", b: "cpus:4;mem:8192" } });
@@ -26,6 +26,30 @@ test("the everyday commands use no internal word on a full cluster", async () =>
   const whys = ["large", "nightly", "ml-work", "lab-work", "ci-work"].map((it) => `why ${it}`);
   for (const line of ["status", "runs queue", "agent show a", ...lists, ...shows, ...whys])
     expect(await cluster.cli(line), line).not.toMatch(INTERNAL);
+});
+
+test("a service that names no team shows `marathon` only as the default's name", async () => {
+  const cluster = new TestCluster({ agents: { a: "cpus:4;mem:8192" } });
+  const { services, runs } = cluster.operator;
+  const db = {
+    name: "db",
+    command: "./serve",
+    cpus: 1,
+    volumes: [{ name: "data", size: "1G", path: "data" }],
+  };
+  await services.deploy(db);
+  await cluster.advance("10s");
+  await runs.create({ name: "fill", role: "ml", command: "./work", cpus: 1, instances: 9 });
+  await cluster.advance("10s");
+  await services.deploy({ ...db, name: "next" });
+  await cluster.advance("12min");
+  for (const line of ["service show db", "why next", "why fill", "status --all"])
+    expect(
+      (await cluster.cli(line)).replace(/marathon \(default for services\)/g, ""),
+      line,
+    ).not.toMatch(INTERNAL);
+  expect(await cluster.cli("team list")).toContain("marathon (default for services)");
+  expect(await services.get("/db")).toMatchObject({ role: "marathon" });
 });
 
 test.each([

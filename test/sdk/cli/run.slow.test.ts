@@ -156,7 +156,7 @@ test("offers that do not fit are declined, and after 2 s it is said why nothing 
   await until(() => cli.err !== "");
   const refusals = proxy.callsOf("DECLINE").map(({ decline }) => decline?.filters?.refuse_seconds);
   expect(refusals.slice(0, 2).sort()).toEqual([30, 3_600]);
-  expect(cli.err).toMatch(/^rimrock: the task is pending: .*\n$/);
+  expect(cli.err).toMatch(/^rimrock: the task is waiting: .*\n$/);
   expect(cli.err).toMatch(/agent a1 \(\S+\) has insufficient cpus \(needs 8, 4 available\)/);
   expect(cli.err).toMatch(/agent a2 \(\S+\) has no attribute rack/);
   cli.interrupt();

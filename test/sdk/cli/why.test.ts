@@ -52,8 +52,11 @@ test("a role: its frameworks, and those of its subroles", async () => {
   const asked = cliOf("framework f1 --roles=web", "framework f2 --roles=web/blue", "suppress f2");
   expect(await asked.cli.run("why", "role", "web")).toBe(0);
   expect(printed(asked)).toMatchInlineSnapshot(`
-    "f1 (f1) in role web: share of the cluster 0 % (role web: 0 %); 0 pending offers, no offers since the master started 0 s ago
-    f2 (f2) in role web/blue: share of the cluster 0 % (role web: 0 %); 0 pending offers, no offers since the master started 0 s ago
+    "team web uses nothing; fair share nothing; waits for nothing
+    team web/blue uses nothing; fair share nothing; waits for nothing
+
+    f1 (f1) in role web: 0 pending offers, no offers since the master started 0 s ago
+    f2 (f2) in role web/blue: 0 pending offers, no offers since the master started 0 s ago
       SUPPRESSED  The framework has paused (suppressed) resource offers for the role 'web/blue'.
       → This is normal when it has nothing to run. It resumes offers by sending REVIVE for 'web/blue'.
 

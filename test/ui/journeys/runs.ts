@@ -26,7 +26,7 @@ export const journeys: Journeys = {
     await page.getByText(/The run would wait.*Insufficient CPU.*needs 9,999/).waitFor();
     await press("Run");
     await heading("greet");
-    await badge("pending");
+    await badge("waiting");
     await page.getByText("1 among the runs of team *").waitFor();
     await page.getByText(/Insufficient CPU.*needs 9,999/).waitFor();
     await visit("runs?state=waiting");

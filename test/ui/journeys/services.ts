@@ -240,10 +240,10 @@ export const journeys: Journeys = {
     const names = await page.locator("td.name").allInnerTexts();
     expect(names[0]).toBe("/trouble/mailer");
     await inspect("services");
-    await page.getByRole("link", { name: "1 pending" }).click();
+    await page.getByRole("link", { name: "1 waiting" }).click();
     await page.getByRole("row", { name: /mailer/ }).waitFor({ state: "detached" });
     await visit("services?state=waiting");
-    await page.getByRole("row", { name: /^pending .*indexer/ }).waitFor();
+    await page.getByRole("row", { name: /^waiting .*indexer/ }).waitFor();
     await visit("services");
     await page.getByRole("row", { name: /mailer/ }).waitFor();
     await page.keyboard.press("!");

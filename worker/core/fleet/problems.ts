@@ -78,9 +78,7 @@ function startProblems(
     wasteful &&
     `The machines that were started for ${work} ran no task, so the fleet retries that work only every 10 to 60 min`;
   if (waste && failures.length === 0)
-    return [
-      { kind: "fleet.start_failing", message: `${waste}. See 'rimrock claim list'`, dueMs: 0 },
-    ];
+    return [{ kind: "fleet.start_failing", message: `${waste}. See 'rimrock status'`, dueMs: 0 }];
   return failures.map((failure) => {
     const { cause, firstCause = cause, atMs } = failure;
     const kind = firstCause === "NEVER_JOINED" ? "fleet.not_joining" : "fleet.start_failing";

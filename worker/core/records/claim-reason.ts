@@ -33,7 +33,10 @@ const DOUBTS = {
 
 export function claimReason(standing: ClaimStanding, waits: Waits): string {
   const { partial, waitsFor, ownShare } = waits;
-  const causes = [partial && PARTS[partial], !ownShare && waitsFor && waitsForText(waitsFor)];
+  const causes = [
+    partial && PARTS[partial],
+    !ownShare && waitsFor && waitsForText(waitsFor, waits.precedes),
+  ];
   const details = [...causes, statusReason(standing, waits), waits.keptQuota, waits.share]
     .filter(Boolean)
     .join(" ");
@@ -84,14 +87,17 @@ function holdingReason(standing: ClaimStanding, waits: Waits): string {
     return waits.waitsFor
       ? `It gets what is left of the resources on ${agents}.`
       : `Resources on ${agents} are about to be offered to it.`;
-  const parts = [
-    ...(victims > 0 ? [`preempting ${formatCount(victims, "task")}`] : []),
-    ...(blockers > 0 ? [`waiting for up to ${formatCount(blockers, "task")} to finish`] : []),
-  ];
   const start =
     expectedStartMs === undefined
       ? `The start time is unknown, because ${DOUBTS[doubt]}.`
       : `Expected to start within ${formatSpan(Math.max(1_000, expectedStartMs - nowMs))}.`;
+  // The first line has counted the tasks.
+  if (victims === 0 && !waits.waitsFor && !waits.port && expectedStartMs === undefined)
+    return `It gets what becomes free on ${agents}. ${start}`;
+  const parts = [
+    ...(victims > 0 ? [`preempting ${formatCount(victims, "task")}`] : []),
+    ...(blockers > 0 ? [`waiting for up to ${formatCount(blockers, "task")} to finish`] : []),
+  ];
   return `It gets what becomes free on ${agents}, and is ${parts.join(" and ")}. ${start}`;
 }
 

@@ -43,7 +43,7 @@ import type { Waits } from "./line-reason.ts";
 import { type Crowding, crowdingOf, partialCause } from "./room-reason.ts";
 import { ownShareClause, shareReason } from "./share-reason.ts";
 import { amountsOf, shortText } from "./values.ts";
-import { type Rival, waitsFor } from "./waits-for.ts";
+import { precedesText, type Rival, waitsFor } from "./waits-for.ts";
 
 /** The most agents, blockers and victims that one entry names. */
 const NAMED_MAX = 20;
@@ -123,12 +123,14 @@ export class ClaimView {
     const partial = partialCause(this.#state, standing);
     const isStuck = status.state !== "NEVER_FITS" && status.state !== "DELIVERED" && !blocked_by;
     const isOpenEnded = isStuck && victims.length === 0 && expectedStartMs === undefined;
+    const precedes = precedesText(this.#state, waits_for);
     const reason = claimReason(standing, {
       nowMs,
+      precedes,
       share: isOpenEnded ? shareReason(this.#state, claim, nowMs) : undefined,
       keptQuota: cause?.type === "QUOTA_LIMIT" ? this.#keptQuota(claim, cause.kind) : undefined,
       waitsFor: waits_for,
-      ownShare: ownShareClause(this.#state, claim, { waitsFor: waits_for, nowMs }),
+      ownShare: ownShareClause(this.#state, claim, { waitsFor: waits_for, precedes, nowMs }),
       partial,
       blockers: blockers.length,
       victims: victims.length,

@@ -15,6 +15,8 @@ import type { Crowding } from "./room-reason.ts";
 export interface Waits {
   readonly nowMs: number;
   readonly waitsFor: WaitsFor | undefined;
+  /** See `precedesText`. */
+  readonly precedes: string;
   /** See `ownShareClause`. It is said instead of `waitsFor`. */
   readonly ownShare: string | undefined;
   /** See `shareReason`. */
@@ -60,7 +62,7 @@ export function claimLine(standing: ClaimStanding, waits: Waits): string | undef
     case "QUEUED":
       if (place === undefined) return `Queued behind earlier ${waits.kind ?? "work"} of its team.`;
       if (status.obstacle) return obstacleLine(claim, status.obstacle, waits);
-      if (waitsFor) return `${full}; ${waits.ownShare ?? rivalClause(waitsFor)}.`;
+      if (waitsFor) return `${full}; ${waits.ownShare ?? rivalClause(waitsFor, waits)}.`;
       return `${full}; it is number ${formatNumber(place)} in the queue.`;
     default:
       return unreachable(status);
@@ -70,20 +72,20 @@ export function claimLine(standing: ClaimStanding, waits: Waits): string | undef
 function fullClause({ together, count, agents, constraints, resources }: ClaimRow): string {
   if (together && count > 1) return `No room for the whole gang of ${formatNumber(count)}`;
   if (resources.gpus) return "No agent has room with enough free GPUs";
-  return agents || constraints ? "The agents that it may use are full" : "The cluster is full";
+  return agents || constraints ? "The agents that it may use are full" : "No agent has room";
 }
 
 function holdingClause({ expectedStartMs }: ClaimStanding, waits: Waits): string {
   const { victims, blockers, waitsFor, nowMs } = waits;
   if (victims > 0) return `preempting ${formatCount(victims, "task")} to make room`;
-  if (waitsFor) return waits.ownShare ?? rivalClause(waitsFor);
+  if (waitsFor) return waits.ownShare ?? rivalClause(waitsFor, waits);
   if (blockers === 0) return "it gets the resources that have just become free";
   return expectedStartMs === undefined
     ? `it waits for up to ${formatCount(blockers, "running task")} to end, or for a new agent`
     : `it starts within ${formatSpan(Math.max(1_000, expectedStartMs - nowMs))}`;
 }
 
-function rivalClause(rival: WaitsFor): string {
+function rivalClause(rival: WaitsFor, { precedes }: Waits): string {
   if (rival.cause === "HIDDEN") return "other work goes first";
   if (rival.framework !== undefined) {
     const kind = builtInNamed(rival.framework);
@@ -91,7 +93,7 @@ function rivalClause(rival: WaitsFor): string {
       ? `the ${kind} of its own team go first`
       : `framework ${rival.framework} of its own team goes first`;
   }
-  const first = `${teamName(rival.role)} goes first`;
+  const first = `${teamName(rival.role)} ${precedes}`;
   switch (rival.cause) {
     case "GUARANTEE":
       return `${first} (within its quota guarantee)`;
@@ -125,7 +127,7 @@ function obstacleLine(claim: ClaimRow, obstacle: ClaimObstacle, waits: Waits): s
       if (unavailable)
         return `${unavailable}, and no other has room; bring agents back, or add one.`;
       const full = fullClause(claim);
-      const rival = waits.ownShare ?? (waits.waitsFor && rivalClause(waits.waitsFor));
+      const rival = waits.ownShare ?? (waits.waitsFor && rivalClause(waits.waitsFor, waits));
       if (isHeld) return `${full}; ${rival ?? "earlier work in the queue goes first"}.`;
       const each = quantityOf(claim.resources, lacking) / 1_000;
       const needs = each > 0 && !claim.together ? ` (needs ${formatResource(lacking, each)})` : "";

@@ -1,6 +1,5 @@
 /** Tells a claim whose role is below its fair share whether, and when, it can reclaim that. */
 
-import type { WaitsFor } from "../../protocol/records/claims.ts";
 import { quantityOf } from "../../resources/quantities.ts";
 import { formatDuration } from "../../std/duration.ts";
 import { teamName } from "../../std/first-line.ts";
@@ -10,6 +9,8 @@ import { wantsGpus } from "../facts/gpus.ts";
 import { shareReportOf } from "../share/report.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
+import type { Waits } from "./line-reason.ts";
+import { GOES_FIRST } from "./waits-for.ts";
 
 /** A shorter wait does not suggest that the tasks in the claim's way run for long. */
 const PATIENCE_MS = 120_000;
@@ -50,7 +51,7 @@ export function shareReason(
 export function ownShareClause(
   state: MasterState,
   claim: ClaimRow,
-  { waitsFor, nowMs }: { readonly waitsFor: WaitsFor | undefined; readonly nowMs: number },
+  { waitsFor, precedes, nowMs }: Pick<Waits, "waitsFor" | "precedes" | "nowMs">,
 ): string | undefined {
   if (!waitsFor || !("share" in waitsFor) || waitsFor.framework !== undefined) return undefined;
   const { fairShare, use } = shareReportOf(state, claim.role, nowMs);
@@ -60,8 +61,8 @@ export function ownShareClause(
     const amounts = `${formatResource(kind, share / 1_000)} (uses ${formatAmount(kind, used / 1_000)})`;
     const own = used >= share ? "its team has its" : "it would exceed its team's";
     // Of two teams, only one can have the smaller share.
-    const next =
-      waitsFor.cause === "SMALLER_SHARE" ? `${teamName(waitsFor.role)} goes first` : "it waits";
+    const isPassed = waitsFor.cause === "SMALLER_SHARE" && precedes === GOES_FIRST;
+    const next = isPassed ? `${teamName(waitsFor.role)} goes first` : "it waits";
     return `${own} fair share of ${amounts}, so ${next}`;
   }
   return undefined;

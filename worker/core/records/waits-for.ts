@@ -19,6 +19,8 @@ import type { MasterState } from "../state/state.ts";
 import { clientKey } from "../state/tables.ts";
 import { frameworkRef } from "./framework.ts";
 
+export const GOES_FIRST = "goes first";
+
 /** A client that goes first: by its claim's place in the queue, or because it is offered first. */
 export type Rival =
   | { readonly type: "CLAIM"; readonly client: ClaimRow }
@@ -62,7 +64,15 @@ export function waitsFor(
   return { cause: "TURN", ...facts };
 }
 
-export function waitsForText(waits: WaitsFor): string {
+/** A team with nothing in the queue may be offered freed room first, but may not want it. */
+export function precedesText({ tables }: MasterState, waits: WaitsFor | undefined): string {
+  if (!waits || waits.cause === "HIDDEN" || waits.framework !== undefined) return GOES_FIRST;
+  for (const { role } of tables.claim.values())
+    if (`${role}/`.startsWith(`${waits.role}/`)) return GOES_FIRST;
+  return "may start new work first";
+}
+
+export function waitsForText(waits: WaitsFor, precedes: string = GOES_FIRST): string {
   if (waits.cause === "HIDDEN") return "Other work goes first.";
   const { role, framework } = waits;
   const kind = framework && builtInNamed(framework);
@@ -70,17 +80,17 @@ export function waitsForText(waits: WaitsFor): string {
   const who = framework === undefined ? `Team '${role}'` : own;
   switch (waits.cause) {
     case "GUARANTEE":
-      return `${who} goes first, because its work is within a quota guarantee.`;
+      return `${who} ${precedes}, because its work is within a quota guarantee.`;
     case "PRIORITY":
-      return `${who} goes first, because it has a higher priority.`;
+      return `${who} ${precedes}, because it has a higher priority.`;
     case "POLICY":
       return `${who} can go first under the allocation policy.`;
     case "SMALLER_SHARE":
-      return `${who} goes first, because it uses less for its weight.`;
+      return `${who} ${precedes}, because it uses less for its weight.`;
     case "SMALLER_SHARE_AFTER_START":
-      return `${who} goes first, because it would use less for its weight once this work starts.`;
+      return `${who} ${precedes}, because it would use less for its weight once this work starts.`;
     case "TURN":
-      return `${who} goes first, because it is the turn of its waiting work.`;
+      return `${who} ${precedes}, because it is the turn of its waiting work.`;
     default:
       return unreachable(waits);
   }

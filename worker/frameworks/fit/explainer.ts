@@ -147,7 +147,7 @@ export class Explainer<Context extends FitContext> {
 
   async #whyQueued(needs: Needs, recorded: string | undefined, gangSize: number): Promise<Reason> {
     if (this.context.state().session.frameworkId === undefined)
-      return { details: "Pending: the scheduler is still connecting to the master." };
+      return { details: "Waiting: the scheduler is still connecting to the master." };
     try {
       const { starts, sentence, line } = await (gangSize > 1 ? gangFitOf : fitOf)(
         this.context,

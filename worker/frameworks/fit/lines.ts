@@ -24,7 +24,7 @@ export interface Reason {
 
 const MAKE_ROOM = "it starts when other work ends, or on a new agent";
 
-export const FULL: Line = { cause: "FULL", text: `The cluster is full; ${MAKE_ROOM}.` };
+export const FULL: Line = { cause: "FULL", text: `No agent has room; ${MAKE_ROOM}.` };
 
 /** The master's reasons for agents that are out of service: their state, and what would help. */
 const OUT_OF_SERVICE: Readonly<Record<string, readonly [state: string, step: string]>> = {
@@ -93,7 +93,7 @@ export function failuresLine(
   const full = failures.find(isFull);
   if (full) {
     const isNarrowed = failures.some(({ code }) => code === "UnfulfilledConstraint");
-    const where = isNarrowed ? "The agents that it may use are full" : "The cluster is full";
+    const where = isNarrowed ? "The agents that it may use are full" : "No agent has room";
     const needs = full.shortage && formatResource(full.shortage.name, full.shortage.needed);
     return { cause: "FULL", text: `${where}${needs ? ` (needs ${needs})` : ""}; ${MAKE_ROOM}.` };
   }

@@ -6,7 +6,7 @@ import {
   claimSubject,
   type ListedClaim,
 } from "../../protocol/records/claims.ts";
-import { firstLine } from "../../std/first-line.ts";
+import { firstLine, teamLabel } from "../../std/first-line.ts";
 import { formatCount, formatSpan } from "../../std/readable.ts";
 import type { Get } from "../get.ts";
 import { idleText, spareLoads } from "../idle-services.ts";
@@ -28,7 +28,7 @@ export async function surveyClaims(get: Get): Promise<ClaimList | undefined> {
 
 export function shareConcerns(queue: ClaimList | undefined): Concern[] {
   return (queue?.below_share ?? []).map(({ role: id, since, message: why }) =>
-    concern("role.below_share", { id }, { why, since, about: { kind: "role", id } }),
+    concern("role.below_share", { id: teamLabel(id) }, { why, since, about: { kind: "role", id } }),
   );
 }
 

@@ -1,7 +1,9 @@
 /** Agents whose disks are filling up, and roles that are filling the store of uploads. */
+
 import { UPLOAD_METRICS } from "../../protocol/blobs.ts";
 import { DISK_PRESSURE_ATTRIBUTE } from "../../protocol/records/agent-state.ts";
 import { SERVICES_FRAMEWORK } from "../../protocol/services/framework.ts";
+import { teamName } from "../../std/first-line.ts";
 import { formatAmount } from "../../std/readable.ts";
 import type { Clock } from "../clock.ts";
 import { type Get, searchList } from "../get.ts";
@@ -44,7 +46,7 @@ async function largestVolumeText(get: Get, clock: Clock, agent: string): Promise
   if (!largest?.used_mb) return "";
   const { name, service, role, size_mb } = largest;
   return (
-    `The largest measured volume, ${name} of service ${service} in team ${role}, uses ` +
+    `The largest measured volume, ${name} of service ${service} in ${teamName(role)}, uses ` +
     `${usedText(largest)}, and has reserved ${formatAmount("disk", size_mb)}. `
   );
 }

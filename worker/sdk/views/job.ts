@@ -7,7 +7,7 @@ import { applicable, type Next, type TableView } from "./view.ts";
 
 export const jobStateViews: StateViews<JobState> = {
   running: { mark: "running", meaning: "a run is in progress" },
-  waiting: { mark: "waiting", meaning: "a run is pending" },
+  waiting: { mark: "waiting", meaning: "a run is waiting" },
   paused: { mark: "killed", meaning: "scheduled runs are skipped until the job is resumed" },
   failing: { mark: "failed", meaning: "a run has failed since the last success" },
   scheduled: { mark: "idle", meaning: "the next run is scheduled" },
@@ -24,7 +24,7 @@ export const runMarks: Readonly<Record<JobRunState, Mark>> = {
   skipped: "skipped",
 };
 
-/** People filter by the word that they see, but the routes of jobs know only the API's names. */
+/** `pending` is a released name for `waiting`, which the routes of jobs do not know. */
 export function jobStateFilter(values: readonly string[] = []): readonly string[] {
   return values.map((value) => value.replace(/\bpending\b/gi, "waiting"));
 }

@@ -5,12 +5,12 @@ import type { ListedRun, Run, RunState } from "../../protocol/runs.ts";
 import { filterWord, stateCounts } from "./states.ts";
 import { applicable, type Next, type TableView } from "./view.ts";
 
-/** A run is WAITING as long as one instance is, but it is not pending while others run. */
+/** A run is WAITING as long as one instance is, but it shows as running while others run. */
 export function shownState({ state, counts }: ListedRun): RunState {
   return state === "WAITING" && counts.RUNNING > 0 ? "RUNNING" : state;
 }
 
-/** As the CLI prints it: "PENDING", "TIMED_OUT". */
+/** As the CLI prints it: "WAITING", "TIMED_OUT". */
 export function runStateText(run: ListedRun): string {
   return filterWord(shownState(run)).toUpperCase();
 }

@@ -49,8 +49,8 @@ export const serviceStateViews: Readonly<Record<ServiceState, ServiceStateView>>
   },
   waiting: {
     mark: "waiting",
-    meaning: "an instance is pending because no agent can run it",
-    phrase: "has pending instances",
+    meaning: "an instance is waiting because no agent can run it",
+    phrase: "has waiting instances",
     urgency: 2,
   },
   failed: {

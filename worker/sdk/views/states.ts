@@ -54,7 +54,6 @@ const MARKS: Readonly<Record<string, Mark>> = {
 
 /** The API's names that people see as another word. JSON output keeps the API's. */
 const WORDS: Readonly<Record<string, string>> = {
-  waiting: "pending",
   cancelled: "canceled",
   left: "stopped",
   // A count by state cannot tell the two apart. For one agent, use `agentWord`.
@@ -77,7 +76,7 @@ export function filterWord(state: string): string {
   return state === "OBSTRUCTED" ? "unready" : stateWord(state).replaceAll(" ", "_");
 }
 
-/** "2 pending, 1 running". Empty if none of the states in `order` occurs. */
+/** "2 waiting, 1 running". Empty if none of the states in `order` occurs. */
 export function stateCounts(
   counts: Counts,
   order: readonly string[] = Object.keys(counts),

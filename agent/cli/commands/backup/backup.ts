@@ -100,7 +100,7 @@ pending instances are held, because those may have run since the export.`,
   flags: {
     "resume-runs": {
       kind: "switch",
-      help: "start pending run instances, even if they may run twice",
+      help: "start waiting run instances, even if they may run twice",
     },
     check: { kind: "switch", help: "verify the file without importing it" },
     ...passphraseFlag,

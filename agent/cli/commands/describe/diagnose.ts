@@ -77,7 +77,8 @@ export async function diagnose(context: CommandContext, found: Found): Promise<n
       tables: rows ? [{ ...rows, rows: firstRows(rows.rows) }] : [],
       next,
       json: {
-        ...{ kind, name, state, healthy, reason },
+        // Scripts know this state by its released name.
+        ...{ kind, name, state: state === "waiting" ? "pending" : state, healthy, reason },
         details: [...details, ...codeRows.map((row) => row.filter(Boolean).join(": "))],
         next: commands,
       },
@@ -306,7 +307,7 @@ const CAPACITY: Next = ["agent list", "show each agent's total and allocated res
 
 const VOLUME_STATES = {
   "in-use": "An instance of SERVICE has the volume mounted.",
-  idle: "The instance of SERVICE that owns the volume is stopped or pending.",
+  idle: "The instance of SERVICE that owns the volume is stopped or waiting.",
   kept: "SERVICE was removed. It gets the volume back when it is deployed again.",
   detached: "The volume is detached: it keeps its data, but no instance of SERVICE uses it.",
   creating: "The volume has not been created on its agent yet.",

@@ -102,7 +102,7 @@ ${WAIT_HELP}`,
 
 export const kill = defineCommand({
   name: "job kill",
-  summary: "Kill a job's pending and running runs, or only the run at TIME",
+  summary: "Kill a job's waiting and running runs, or only the run at TIME",
   description:
     "Killed runs are not retried, and dependent jobs are skipped. The schedule stays active.",
   flags: waitFlags,
@@ -111,7 +111,7 @@ export const kill = defineCommand({
   run: async ({ wait, timeout }, context) => {
     const { name, due } = runIn(context);
     const { runs } = await context.operator.jobs.kill(name, { due });
-    if (runs.length === 0) warn(context, `${name} has no pending or running runs`);
+    if (runs.length === 0) warn(context, `${name} has no waiting or running runs`);
     return await waitFor(context, timeout, async (waiting) => {
       const last: JobRun[] = [];
       for (const each of runs)

@@ -31,7 +31,7 @@ export const list = defineList({
     text: { kind: "text", placeholder: "WORDS", help: "only jobs whose name contains these words" },
     role: { kind: "text", placeholder: "TEAM", help: "only jobs in this team or its subteams" },
   },
-  examples: ["rimrock job list", "rimrock job list --state failing,pending -w"],
+  examples: ["rimrock job list", "rimrock job list --state failing,waiting -w"],
   run: async ({ state, text, role }, context) => {
     return printListing(context, {
       items: await allPages<"jobs", ListedJob>("jobs", (page) =>

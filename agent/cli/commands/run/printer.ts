@@ -161,7 +161,7 @@ function stateEvent(instance: string, status: mesos.TaskStatus) {
 }
 
 function waitSentence({ pending, misfits }: WaitState): string {
-  const what = pending === 1 ? "the task is pending" : `${pending} tasks are pending`;
+  const what = pending === 1 ? "the task is waiting" : `${pending} tasks are waiting`;
   if (misfits.size === 0) {
     return `${what}: no agent has offered free resources yet; see: rimrock agent list`;
   }

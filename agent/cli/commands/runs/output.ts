@@ -84,7 +84,7 @@ function waitExplainer(context: CommandContext, signal: AbortSignal) {
     if (clock.now() < dueMs) return;
     dueMs = clock.now() + EXPLAIN_MS.next;
     const { why } = await context.operator.runs.get(id, { signal });
-    if (why && why !== said) warn(context, printable(`run ${id} is pending. ${why}`));
+    if (why && why !== said) warn(context, printable(`run ${id} is waiting. ${why}`));
     said = why;
   };
 }

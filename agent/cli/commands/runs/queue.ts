@@ -9,7 +9,7 @@ const RUNS_SHOWN = 1_000;
 export const runsQueue = defineList({
   name: "runs queue",
   changedBy: ["run", "task"],
-  summary: "Show the pending runs of each team in order, with the reason and expected start",
+  summary: "Show the waiting runs of each team in order, with the reason and expected start",
   description: `Within a team, runs start by priority, then by each person's use, and then by age. START is the
 latest time at which the next instance starts. It is known only if the cluster holds resources for
 the run, every task that the run waits for has a time limit, and no other work can go first.`,
@@ -19,7 +19,7 @@ the run, every task that the run waits for has a time limit, and no other work c
     const { runs, count } = await context.operator.runs.queue({ role, limit: RUNS_SHOWN });
     if (count > runs.length) {
       const part = `${formatNumber(runs.length)} of ${formatNumber(count)}`;
-      warn(context, `showing the first ${part} pending runs; use --team to see one team's queue`);
+      warn(context, `showing the first ${part} waiting runs; use --team to see one team's queue`);
     }
     const nowMs = context.operator.clock.now();
     return printListing(context, {
@@ -29,13 +29,13 @@ the run, every task that the run waits for has a time limit, and no other work c
         TEAM: (run) => run.role,
         PLACE: ({ place }) => String(place),
         PRIORITY: ({ priority = 0 }) => String(priority),
-        PENDING: ({ counts }) => formatNumber(counts.WAITING),
+        WAITING: ({ counts }) => formatNumber(counts.WAITING),
         START: ({ expectedStart }) =>
           expectedStart ? startText(Date.parse(expectedStart) - nowMs) : "-",
         REASON: ({ reason }) => firstLine(reason),
       },
       wide: { OWNER: ({ owner = "-" }) => owner, CREATED: ({ created }) => created },
-      empty: role === undefined ? "no runs are pending" : `no runs are pending in the team ${role}`,
+      empty: role === undefined ? "no runs are waiting" : `no runs are waiting in the team ${role}`,
     });
   },
 });

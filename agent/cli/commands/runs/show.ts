@@ -19,7 +19,7 @@ const TASKS_SHOWN = 20;
 
 export const runsShow = defineCommand({
   name: "runs show",
-  summary: "Show a detached run's tasks, or why it is pending",
+  summary: "Show a detached run's tasks, or why it is waiting",
   description: `RUN is a run ID, ID prefix, number or name. A name selects the active run with that name, or else
 the most recent one. Up to ${TASKS_SHOWN} tasks are listed, failures first.`,
   operands: { kind: "words", placeholder: "RUN" },

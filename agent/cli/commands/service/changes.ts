@@ -90,7 +90,7 @@ export function judgePlan(plan: Plan, values: Values): number {
 /** Names the flag that overrides a rejected plan. Other errors pass. */
 export function failRejected(error: unknown): never {
   if (!(error instanceof RejectedPlanError)) throw error;
-  const effect = { anyway: "deploy it and leave it pending", force: "override it" }[error.option];
+  const effect = { anyway: "deploy it and leave it waiting", force: "override it" }[error.option];
   return fail(`${error.reason}; use --${error.option} to ${effect}`);
 }
 

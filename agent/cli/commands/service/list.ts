@@ -35,7 +35,7 @@ export const list = defineList({
   flags: filters,
   examples: [
     "rimrock service list",
-    "rimrock service list --project /shop --state pending,failing",
+    "rimrock service list --project /shop --state waiting,failing",
   ],
   run: async ({ state, group, text, role, label, secret }, context) => {
     const filter = { state, group, text, role, label, secret };

@@ -29,7 +29,7 @@ function serviceLines(terminal: Terminal, service: PlannedService): readonly str
   if (misfit !== undefined) {
     const verdict = misfit.impossible
       ? paint(terminal, "red", "cannot run:")
-      : paint(terminal, "yellow", misfit.preempts ? "may preempt:" : "may stay pending:");
+      : paint(terminal, "yellow", misfit.preempts ? "may preempt:" : "may keep waiting:");
     lines.push(`${verdict} ${printable(misfit.why)}`);
   }
   for (const warning of warnings)

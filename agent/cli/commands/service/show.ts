@@ -24,6 +24,7 @@ import {
 import { stateWord } from "../../../../worker/sdk/views/states.ts";
 import { trafficText } from "../../../../worker/sdk/views/traffic.ts";
 import type { Columns } from "../../../../worker/sdk/views/view.ts";
+import { RESERVING_ROLE } from "../../../../worker/std/first-line.ts";
 import { defineCommand } from "../../toolkit/command.ts";
 import { fileNames } from "../../toolkit/definitions/change-text.ts";
 import { printFile, yamlFlag } from "../../toolkit/definitions/print-file.ts";
@@ -141,7 +142,7 @@ function factsOf(
     ...sizeFacts(size),
     backup: missingBackupText(service),
     offline: service.offline?.summary,
-    team: role,
+    team: role === RESERVING_ROLE ? undefined : role,
     labels: Object.entries(labels)
       .flatMap((pair) => (isComposeLabel(pair[0]) ? [] : pair.join("=")))
       .join(" "),

@@ -214,7 +214,7 @@ export const jobs = viewOf<ListedJob>({
           key: "ctrl-k",
           title: "kill",
           words: ["job", "kill", name],
-          question: `Kill the pending and running runs of ${name}?`,
+          question: `Kill the waiting and running runs of ${name}?`,
         },
       ],
     };

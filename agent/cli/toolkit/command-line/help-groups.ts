@@ -10,7 +10,7 @@ export const FIRST_COMMANDS: readonly (readonly [usage: string, purpose: string]
   ["apply -f FILE", "Create or update services and jobs from files"],
   ["status", "Show the cluster's problems and resource usage"],
   ["describe NAME", "Show the details of a service, job, task, agent or other object"],
-  ["why NAME", "Explain why a service, job or task is pending or failing"],
+  ["why NAME", "Explain why a service, job or task is waiting or failing"],
   ["logs NAME", "Show the output of a service, job or task"],
   ["ui", "Open the web UI"],
 ];

@@ -48,5 +48,5 @@ async function waitingRun({ operator }: CommandContext, word: string): Promise<R
 }
 
 function waitText({ id, why = "" }: Run): string {
-  return printable(`run ${id} is pending and has no task yet. ${why}`);
+  return printable(`run ${id} is waiting and has no task yet. ${why}`);
 }

@@ -41,7 +41,7 @@ test("a run succeeds when all its instances have, each with its parameter and it
   await scene.run();
   expect(scene.shown()).toMatchObject({
     state: "running",
-    why: "3 instances: 2 running, 1 pending.",
+    why: "3 instances: 2 running, 1 waiting.",
   });
   await scene.save([{ ...job, each: ["other"] }]);
   await scene.finish(1, 3);

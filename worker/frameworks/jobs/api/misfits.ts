@@ -11,7 +11,7 @@ import type { JobsVisit } from "./asking.ts";
 
 /** Each may be compared with every agent. */
 const KINDS_CHECKED = 50;
-const NO_AGENTS = "The cluster has no agents; runs will stay pending.";
+const NO_AGENTS = "The cluster has no agents; runs will keep waiting.";
 
 interface Misfits {
   /** A sentence, by job. */
@@ -48,7 +48,7 @@ export async function misfitsOf(visit: JobsVisit, jobs: readonly Job[]): Promise
           misfits,
           unchecked:
             `Cluster capacity was not checked for '${job.name}' and the jobs after it, because the request is too large. ` +
-            `Their runs stay pending if they do not fit.`,
+            `Their runs keep waiting if they do not fit.`,
         };
       if (!verdicts.has(key)) {
         if (check.isPartial && check.overCapacity(needs, 1))

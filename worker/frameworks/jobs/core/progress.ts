@@ -65,7 +65,7 @@ export function progressText(state: State, run: RunFacts): string {
   const { instances, succeeded, failed, killed, stop } = defined(run.progress, "it has instances");
   const running = state.instancesOf(run).filter((it) => it.state === "RUNNING").length;
   const pending = stop ? 0 : instances - succeeded - failed - killed - running;
-  const counts = Object.entries({ succeeded, failed, killed, running, pending })
+  const counts = Object.entries({ succeeded, failed, killed, running, waiting: pending })
     .filter(([, count]) => count > 0)
     .map(([word, count]) => `${formatNumber(count)} ${word}`);
   const text = `${formatCount(instances, "instance")}: ${counts.join(", ")}.`;

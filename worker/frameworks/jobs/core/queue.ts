@@ -58,7 +58,7 @@ export function whyFull(
   const runs = holdings.tally("jobRuns");
   const share = shareOf("scheduledRuns", runs.heldByOthers(owner, "scheduledRuns"));
   if (own >= (runs.of(owner) < share / 2 ? JOB_LIVE_MAX : BACKLOG_RUNS))
-    return `The job already has ${formatCount(own, "pending or running run")}, which is the limit`;
+    return `The job already has ${formatCount(own, "waiting or running run")}, which is the limit`;
   // Schedules leave room for the children of their runs, and for people.
   const total = trigger === "SCHEDULE" ? "scheduledRuns" : "jobRuns";
   return (

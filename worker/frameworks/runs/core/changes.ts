@@ -39,7 +39,7 @@ export function updateRun(
   if (changes.timeLimitSeconds !== undefined && RUNNING > 0)
     return refuse(409, "the time limit cannot change while an instance is running");
   if (changes.startAt !== undefined && WAITING === 0)
-    return refuse(409, "it has no pending instance, so it is too late for a start time");
+    return refuse(409, "it has no waiting instance, so it is too late for a start time");
   const definition = changed(stored, changes);
   for (const [path, problem] of runProblems(definition))
     return refuse(400, `${path.slice(1)} ${problem}`.trim());

@@ -20,7 +20,7 @@ export function whyHeld(state: State, run: RunRow): string | undefined {
   if (run.imported !== "HELD" || (state.countsOf(run).WAITING === 0 && !state.overdue.has(run.id)))
     return undefined;
   return (
-    "The run was imported from a backup, and its pending instances may have run since the export. " +
+    "The run was imported from a backup, and its waiting instances may have run since the export. " +
     `To start them anyway, run: rimrock runs retry ${run.id}`
   );
 }

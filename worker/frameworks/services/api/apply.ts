@@ -81,7 +81,7 @@ export function commit(
     refuse(
       422,
       `Service '${first.id}' cannot run on this cluster. ${first.misfit?.why}${more} ` +
-        `To deploy it anyway and leave it pending, use --anyway (API: anyway=true).`,
+        `To deploy it anyway and leave it waiting, use --anyway (API: anyway=true).`,
     );
   }
   const isIdle = steps.services.length + steps.groups.length + steps.removedGroups.length === 0;

@@ -8,15 +8,13 @@ import type {
 } from "../../../protocol/services/policies.ts";
 import { instancesOf, portsOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import type { Labels, Network } from "../../../protocol/services/task-fields.ts";
+import { RESERVING_ROLE } from "../../../std/first-line.ts";
 import { withoutUndefined } from "../../../std/plain-json.ts";
 import { TASK_DEFAULTS } from "../../task/long-fields.ts";
 import type { Dialect } from "../../task/schema.ts";
 import { segmentsOf } from "./ids.ts";
 import type { Place } from "./mounts.ts";
 import type { Reading, Tree } from "./tree.ts";
-
-/** Nothing can be reserved for the role `*`. */
-const RESERVING_ROLE = "marathon";
 
 const MARATHON_OPTIONS: RimrockOptions = {
   deadlineSeconds: 0,

@@ -61,7 +61,7 @@ export const role = v.pipe(
   text,
   v.check(
     (given) => checkRole(given) === undefined,
-    ({ input }) => `A role name ${checkRole(input)}`,
+    ({ input }) => `A team name ${checkRole(input)}`,
   ),
 );
 
