@@ -2,7 +2,8 @@
 import { expect, test } from "vitest";
 import { commands } from "../../agent/cli/commands/index.ts";
 import { runInProcess } from "../../agent/testing/command-line.ts";
-import { formatAmounts } from "../../worker/std/readable.ts";
+import { formatAmount, formatAmounts } from "../../worker/std/readable.ts";
+import { loadUiModule } from "../ui/load-module.ts";
 import { open } from "./open.ts";
 
 const MACHINE = "cpus:8;mem:16384";
@@ -41,7 +42,7 @@ const EXPECTED = {
   c: { uses: amounts(4, 4096), fairShare: amounts(4, 8192), waitsFor: amounts(36, 36864) },
 };
 
-test("every command, API and metric shows the same three numbers", async () => {
+test("every command, page, API and metric shows the same three numbers", async () => {
   const { cluster, late } = await fullCluster();
   const { operator } = cluster;
   const { master, transport, ...timing } = cluster.connection;
@@ -56,6 +57,10 @@ test("every command, API and metric shows the same three numbers", async () => {
   const trial = "what-if --weight a=4 --weight b=2 --weight c=1";
   const scrape = transport.send(new Request(`${master}/metrics`), new AbortController().signal);
   const metrics = await (await cluster.wait(scrape)).text();
+  const { columns } = await loadUiModule("pages/teams/teams.tsx");
+  const { numberColumns } = await loadUiModule("pages/teams/team.tsx");
+  const cells = (all, row) =>
+    ["Uses", "Fair share", "Waits for"].map((it) => all.find(({ head }) => head === it).cell(row));
   for (const [name, numbers] of Object.entries(EXPECTED)) {
     const named = (all) => all.find((it) => (it.name ?? it.role) === name);
     expect(named(await operator.teams.list())).toMatchObject(numbers);
@@ -74,8 +79,18 @@ test("every command, API and metric shows the same three numbers", async () => {
     expect(await cluster.cli(`team show ${name}`)).toMatch(
       new RegExp(`uses +${texts[0]}\n +fair share +${texts[1]}\n +waits for +${texts[2]}\n`),
     );
-    const why = await cluster.cli(`why role ${name}`);
-    expect(why).toMatch(new RegExp(`uses ${texts[0]}\\D+${texts[1]}`));
+    for (const kind of ["role", "team"]) {
+      const why = await cluster.cli(`why ${kind} ${name}`);
+      expect(why).toContain(`uses ${texts[0]}; fair share ${texts[1]}; waits for ${texts[2]}`);
+      expect(why).not.toContain("share of the cluster");
+    }
+
+    const team = named(await operator.teams.list());
+    expect(cells(columns, team)).toEqual(texts);
+    for (const kind of ["cpus", "mem", "gpus"])
+      expect(cells(numberColumns(team), kind)).toEqual(
+        Object.values(numbers).map((it) => formatAmount(kind, it[kind])),
+      );
 
     for (const [metric, own] of Object.entries({ uses, fair_share, waits_for })) {
       const sampleOf = (kind: string) => {

@@ -87,3 +87,8 @@ test.each([
 ])("the released address %s leads to %s", (path, expected) => {
   expect(movedLink(new URL(`http://cluster.test/ui/${path}`))).toBe(expected);
 });
+
+test("an unchanged preemption notice is not sent, because a parent team may decide it", () => {
+  const blank = { ...SETTINGS, noticeSeconds: null };
+  expect(changesTo({ ...blank, weight: 9 }, blank).noticeSeconds).toBeUndefined();
+});

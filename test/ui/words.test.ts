@@ -33,8 +33,8 @@ function stringsIn(node: unknown): string[] {
 }
 
 /** A single lowercase word is a parameter or field, and `GET /roles` is a route. */
-function textsOf(source: string): string[] {
-  const { code } = transformSync(source, { loader: "tsx" });
+function textsOf(source: string, loader: "ts" | "tsx" = "tsx"): string[] {
+  const { code } = transformSync(source, { loader });
   return stringsIn(parseAst(code)).filter(
     (it) => /^[A-Z][a-z]| /.test(it) && !/^[A-Z]+ \//.test(it),
   );
@@ -51,7 +51,7 @@ test("the everyday pages have no internal word", () => {
     (file) => /(?<!\.d)\.tsx?$/.test(file) && !MESOS_FILES.test(file),
   );
   const found = files.flatMap((file) =>
-    textsOf(readFileSync(new URL(file, UI), "utf8"))
+    textsOf(readFileSync(new URL(file, UI), "utf8"), file.endsWith("x") ? "tsx" : "ts")
       .filter((text) => INTERNAL.test(text) && !ALLOWED[file]?.test(text))
       .map((text) => `${file}: ${text}`),
   );

@@ -41,6 +41,9 @@ export const journeys: Journeys = {
       .locator('[data-head="Fair share"]')
       .getByText(teamAmountsText(fairShare))
       .waitFor();
+    // The chart lacks idle reservations, so its latest values would contradict the table.
+    await page.locator(".chart-key").getByText("spare").waitFor();
+    expect(await page.locator(".chart").innerText()).not.toMatch(/\d/);
     await inspect("teams");
     await visit("queue");
     await row("Waiting work", /solver.*collecting room/).waitFor();
@@ -144,6 +147,11 @@ export const journeys: Journeys = {
     await fill("Limit per person", "mem=1GB");
     await fill("Priority", "3");
     await page.getByLabel("Lend the unused").check();
+    await page.getByLabel(/^Preemptible/).check();
+    await page.getByRole("row", { name: /Preemptible no yes.*30 s/ }).waitFor();
+    await page.getByLabel(/^Preemptible/).uncheck();
+    await page.getByRole("row", { name: /^Preemptible/ }).waitFor({ state: "detached" });
+    await page.getByLabel(/^Preemptible/).check();
     await fill("Preemption notice", "1m");
     await page.getByRole("row", { name: /Preemptible no yes.*60 s/ }).waitFor();
     expect(await settings()).toBeUndefined();

@@ -45,6 +45,8 @@ interface ChartProps {
   /** The caption, on the left and on the right. */
   readonly title?: string | undefined;
   readonly note?: Child;
+  /** The legend has only the names, without the latest amounts. */
+  readonly hidesLatest?: boolean | undefined;
   readonly height?: number | undefined;
 }
 
@@ -93,10 +95,10 @@ export function Chart(props: ChartProps) {
     ({ label, values }) =>
       `${label}: ${amountText(resource, latestOf(values))}, peak ${amountText(resource, peakOf(values))}`,
   );
-  const entry = (line: Line, value: number | null | undefined) => (
+  const entry = (line: Line, amount: string) => (
     <div key={line.label + line.colour}>
       <Swatch {...line} />
-      <span>{line.label}</span> <b>{amountText(resource, value)}</b>
+      <span>{line.label}</span> <b>{amount}</b>
     </div>
   );
   const at = Math.min(pointer?.at ?? 0, time.length - 1);
@@ -114,11 +116,17 @@ export function Chart(props: ChartProps) {
         role="img"
         aria-label={`${resourceWord(resource)} over time. ${words.join("; ")}`}
       />
-      <div class="chart-key">{lines.map((line) => entry(line, latestOf(line.values)))}</div>
+      <div class="chart-key">
+        {lines.map((line) =>
+          entry(line, props.hidesLatest ? "" : amountText(resource, latestOf(line.values))),
+        )}
+      </div>
       {pointer && (
         <div class="chart-key chart-tip" style={placeOf(pointer)} aria-hidden="true">
           <div>{exactTime((time[at] ?? 0) * 1_000).replace(/^.{5}(.{11}):\d\d/, "$1")}</div>
-          {[...strokes, ...areas.toReversed()].map((line) => entry(line, line.values[at]))}
+          {[...strokes, ...areas.toReversed()].map((line) =>
+            entry(line, amountText(resource, line.values[at])),
+          )}
         </div>
       )}
     </figure>

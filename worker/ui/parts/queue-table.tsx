@@ -15,11 +15,8 @@ import { teamLink, waitingLink } from "../client/links.ts";
 import { type Read, useRead } from "../client/read.ts";
 import { claimState, expectedStart } from "../text/queue.ts";
 import { State } from "./state.tsx";
-import { type Column, Table } from "./table.tsx";
+import { type Column, Table, WHOLE_NAME } from "./table.tsx";
 import { exactTime, useNowMs } from "./time.tsx";
-
-/** The reason would otherwise take the width, and break every name. */
-const NAME = "display: block; width: max-content; max-width: 30ch";
 
 export function useQueue(filter: ClaimFilter = {}): Read<ClaimList> {
   return useRead(() => get("GET /claims", filter), {
@@ -47,7 +44,7 @@ export function QueueTable({ claims, isBrief, team }: QueueTableProps) {
       head: "Name",
       kind: "name",
       cell: (claim) => (
-        <a href={waitingLink(claimRef(claim))} style={NAME}>
+        <a href={waitingLink(claimRef(claim))} style={WHOLE_NAME}>
           {claim.name}
         </a>
       ),

@@ -1,5 +1,7 @@
 /** What each role had allocated over time: stacked against capacity, or one against its quota. */
+
 import type { ResourceSeries } from "../../protocol/records/series.ts";
+import { teamLabel } from "../../std/first-line.ts";
 import { formatAmount } from "../../std/readable.ts";
 import { get } from "../client/api.ts";
 import { useRead } from "../client/read.ts";
@@ -25,6 +27,8 @@ interface RoleChartProps {
   readonly title?: string | undefined;
   /** Adds what all tasks used, which is not measured by role. */
   readonly showsUse?: boolean;
+  /** Beside the three numbers, which also count idle reservations and room kept for restarts. */
+  readonly hidesLatest?: boolean;
   readonly height?: number | undefined;
 }
 
@@ -72,7 +76,7 @@ export function RoleBandsChart(props: RoleChartProps & { readonly series: Resour
   const hasQuota = Boolean(guarantee || limit);
   const lines: Line[] = [
     ...named.map(([name, values]) => ({
-      label: name === "*" ? "* (default)" : name,
+      label: teamLabel(name),
       colour: roleProperty(name, names),
       isFilled: true,
       values,
@@ -86,6 +90,7 @@ export function RoleBandsChart(props: RoleChartProps & { readonly series: Resour
   ];
   const [now, capacity] = [whole, total].map((values) => formatAmount(resource, latestOf(values)));
   const used = showsUse ? `, ${formatAmount(resource, latestOf(measured))} used` : "";
+  const note = role === undefined ? `${now} of ${capacity} allocated${used}` : `${now} allocated`;
   return (
     <Chart
       resource={resource}
@@ -94,7 +99,8 @@ export function RoleBandsChart(props: RoleChartProps & { readonly series: Resour
       isStacked
       height={height}
       title={props.title ?? role ?? resourceTitle(resource)}
-      note={role === undefined ? `${now} of ${capacity} allocated${used}` : `${now} allocated`}
+      note={props.hidesLatest ? "without idle reservations" : note}
+      hidesLatest={props.hidesLatest}
     />
   );
 }

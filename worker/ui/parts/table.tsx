@@ -17,6 +17,9 @@ interface TableProps<Row> {
   readonly groups?: { of(row: Row): string; head(group: string): Child } | undefined;
 }
 
+/** A style for a name that the other columns would otherwise squeeze until it breaks. */
+export const WHOLE_NAME = "display: block; width: max-content; max-width: 30ch";
+
 const NOTHING = new Set<Child>([undefined, false, ""]);
 
 /** The keys j and k move among the elements that have `data-row`. */

@@ -62,6 +62,8 @@ export function changesTo(to: TeamSettings, from: TeamSettings): TeamChanges {
   });
   return {
     ...to,
+    // The SDK rejects "not preemptible" for a subteam whose parent is preemptible.
+    noticeSeconds: to.noticeSeconds === from.noticeSeconds ? undefined : to.noticeSeconds,
     guarantee: replaced(from.guarantee, to.guarantee),
     limit: replaced(from.limit, to.limit),
     personLimit: replaced(from.personLimit, to.personLimit),

@@ -2,6 +2,7 @@
 
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
 import type { Amounts, TaskRecord } from "../../../protocol/records/records.ts";
+import { teamLabel } from "../../../std/first-line.ts";
 import { formatAmount, formatAmounts, formatCount } from "../../../std/readable.ts";
 import { search } from "../../client/api.ts";
 import { agentLink, taskLink, teamLink } from "../../client/links.ts";
@@ -87,7 +88,7 @@ export function ByRole({ agent }: { readonly agent: ListedAgent }) {
   const reserved = new Map(Object.entries(agent.reserved));
   const roles = [...new Set([...allocated.keys(), ...reserved.keys()])].sort();
   const columns: Column<string>[] = [
-    { head: "Team", kind: "name", cell: (role) => <a href={teamLink(role)}>{role}</a> },
+    { head: "Team", kind: "name", cell: (role) => <a href={teamLink(role)}>{teamLabel(role)}</a> },
     ...resourceNames([...allocated.values()]).map(
       (name): Column<string> => ({
         head: resourceTitle(name),

@@ -1,7 +1,7 @@
 /** Draws the heat map's cells. */
 
 import { agentWord } from "../../../sdk/views/agent.ts";
-import { formatAmount, formatCount } from "../../../std/readable.ts";
+import { formatCount, formatResource } from "../../../std/readable.ts";
 import { heatOf, heldOn, percentOf, type Scale, stepOf } from "../../text/heat.ts";
 import type { Box, Cell, Layout } from "../../text/heat-layout.ts";
 
@@ -34,7 +34,7 @@ export function paint(canvas: HTMLCanvasElement, layout: Layout, scale: Scale): 
       const held = heat.total && heldOn(cell.agent, scale.resource) / heat.total;
       markHold(pen, { x, y, width, height }, held, colour);
     }
-    pen.fillStyle = colour(["text", "text", "text", "heat-ink", "bg"][step ?? 0] ?? "text");
+    pen.fillStyle = colour((step ?? 0) < 3 ? "text" : "bg");
     if (cell.agent.state !== "ACTIVE") {
       const side = layout.label === "name" ? 14 : 9;
       pen.fill(new Path2D(`M${x + width} ${y}v${side}l${-side} ${-side}z`));
@@ -80,7 +80,7 @@ function writeLabel(
   const room = width - SEAM - 1.5 * PADDING;
   const held = heldOn(agent, scale.resource);
   const busy = held
-    ? `${formatAmount(scale.resource, held)} kept`
+    ? `${formatResource(scale.resource, held)} kept`
     : formatCount(agent.tasks, "task");
   const note = agent.state === "ACTIVE" ? busy : agentWord(agent);
   pen.fillText(

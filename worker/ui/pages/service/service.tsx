@@ -4,6 +4,7 @@ import { useLayoutEffect } from "hono/jsx/dom";
 import type { Service } from "../../../protocol/services/answers.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
 import { requestText } from "../../../sdk/views/resources.ts";
+import { RESERVING_ROLE } from "../../../std/first-line.ts";
 import { projectIdOf, serviceLink, teamLink } from "../../client/links.ts";
 import { useServices } from "../../client/services.ts";
 import { TabbedPage, type TabView } from "../../parts/tabbed-page.tsx";
@@ -86,7 +87,7 @@ function propertiesOf(service: Service) {
     Project: project && <a href={serviceLink(project)}>{project}</a>,
     URL: url && <Url url={url} />,
     Type: kindText(definition),
-    Team: <a href={teamLink(role)}>{role}</a>,
+    Team: role !== RESERVING_ROLE && <a href={teamLink(role)}>{role}</a>,
     "Per instance": requestText({ ...definition, ...resources }),
     Version: version_number && (
       <a href={serviceLink(id, { tab: "history" })}>{`v${version_number}`}</a>

@@ -6,6 +6,7 @@ import { runOf } from "../../../protocol/run-tasks.ts";
 import { serviceOf } from "../../../protocol/services/framework.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import { stemOf } from "../../../sdk/attention/concerns.ts";
+import { RESERVING_ROLE } from "../../../std/first-line.ts";
 import { formatAmounts } from "../../../std/readable.ts";
 import { useActions } from "../../client/actions.ts";
 import { search } from "../../client/api.ts";
@@ -89,7 +90,7 @@ function propertiesOf(task: TaskRecord) {
     Job: job && <a href={jobLink(job.name, { due })}>{job.name}</a>,
     Run: run && <a href={runLink(run)}>{run}</a>,
     Framework: <a href={frameworkLink(framework.id)}>{frameworkTitle(framework)}</a>,
-    Team: <a href={teamLink(role)}>{role}</a>,
+    Team: role !== RESERVING_ROLE && <a href={teamLink(role)}>{role}</a>,
     Machine: <a href={agentLink(agent.id)}>{agent.hostname || agent.id}</a>,
     Resources: formatAmounts(resources),
     Launched: launched && <Time at={launched} />,

@@ -34,10 +34,16 @@ export function blankTeam(name: string): Team {
 
 export function NumbersNote() {
   return (
-    <p class="muted">
-      Fair shares divide the machines by weight, within guarantees and limits. What a team does not
-      need goes to the others, so its fair share grows when it has more work.
-    </p>
+    <div class="muted">
+      <p>
+        <strong>Uses</strong> is what is allocated or reserved for a team, not its measured load.
+      </p>
+      <p>
+        <strong>Fair share</strong>: a team with nothing to start keeps what it uses, and the teams
+        that wait divide the rest by weight, up to their limits. A guarantee applies even if it is
+        above the fair share.
+      </p>
+    </div>
   );
 }
 
@@ -54,7 +60,10 @@ export function UseChart({ team }: { readonly team?: Team }) {
       .map((name) => [name, resourceTitle(name)]),
   );
   return (
-    <Section title="Use over time" aside={<Tabs label="Range" parameter="range" tabs={RANGES} />}>
+    <Section
+      title="Allocated to tasks"
+      aside={<Tabs label="Range" parameter="range" tabs={RANGES} />}
+    >
       <Tabs label="Resource" parameter="resource" tabs={tabs} chosen={resource} />
       <RoleChart
         resource={resource}
@@ -63,6 +72,7 @@ export function UseChart({ team }: { readonly team?: Team }) {
         guarantee={team?.settings.guarantee[resource]}
         limit={team?.settings.limit[resource]}
         height={150}
+        hidesLatest
       />
     </Section>
   );

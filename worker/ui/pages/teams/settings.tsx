@@ -14,18 +14,23 @@ import { changesTo, parseTeamDraft, type TeamDraft, teamDraft } from "../../text
 const AMOUNTS = "none; example: cpus=2 mem=4GB";
 /** Each has its label, the text of the empty field, and what the setting does. */
 const FIELDS: readonly (readonly [keyof TeamDraft, string, string, string])[] = [
-  ["weight", "Weight", "1", "Among busy teams, twice the weight gives twice the fair share."],
-  ["guarantee", "Guarantee", AMOUNTS, "Kept available for the team."],
+  [
+    "weight",
+    "Weight",
+    "1",
+    "Teams that wait divide what the others leave, in the ratio of their weights.",
+  ],
+  [
+    "guarantee",
+    "Guarantee",
+    AMOUNTS,
+    "The team can always get this much, whatever its fair share.",
+  ],
   ["limit", "Limit", AMOUNTS, "The most that the team may use."],
   ["personLimit", "Limit per person", AMOUNTS, "The most that one person's runs may use."],
   ["priority", "Priority", "0", "Higher goes first, and preempts lower preemptible teams."],
-  [
-    "notice",
-    "Preemption notice",
-    "not preemptible; example: 30s",
-    "Lets other work stop the team's tasks, after this time.",
-  ],
 ];
+const NOTICE = "30s";
 
 export function Settings({ team }: { readonly team: Team }) {
   const { name, settings } = team;
@@ -60,9 +65,13 @@ interface FormProps {
 }
 
 function Form({ team: { name, settings }, onSave }: FormProps) {
-  const [draft, setDraft] = useState(teamDraft(settings));
+  const [typed, setTyped] = useState(teamDraft(settings));
   const [lends, setLends] = useState(settings.lends);
+  const [isPreemptible, setPreemptible] = useState(settings.noticeSeconds !== null);
   const [force, setForce] = useState(false);
+  const draft = { ...typed, notice: isPreemptible ? typed.notice.trim() || NOTICE : "" };
+  const setField = (key: keyof TeamDraft) => (text: string) =>
+    setTyped((old) => ({ ...old, [key]: text }));
   const wanted = parseTeamDraft(draft, { lends });
   const isEdited = JSON.stringify(draft) !== JSON.stringify(teamDraft(settings));
   const changes =
@@ -80,13 +89,26 @@ function Form({ team: { name, settings }, onSave }: FormProps) {
       <div class="fields">
         {fields.map(([key, label, hint, help]) => (
           <div key={key}>
-            <Field
-              {...{ label, hint, initial: draft[key] }}
-              onText={(text) => setDraft((old) => ({ ...old, [key]: text }))}
-            />
+            <Field {...{ label, hint, initial: draft[key] }} onText={setField(key)} />
             <small>{help}</small>
           </div>
         ))}
+      </div>
+      <label>
+        <input
+          type="checkbox"
+          checked={isPreemptible}
+          onChange={() => setPreemptible(!isPreemptible)}
+        />{" "}
+        Preemptible: waiting work may stop the team's tasks
+      </label>
+      <div class="notice-field" hidden={!isPreemptible}>
+        <Field
+          label="Preemption notice"
+          hint={NOTICE}
+          initial={typed.notice}
+          onText={setField("notice")}
+        />
       </div>
       <label hidden={draft.guarantee.trim() === ""}>
         <input type="checkbox" checked={lends} onChange={() => setLends(!lends)} /> Lend the unused
@@ -113,7 +135,7 @@ function Form({ team: { name, settings }, onSave }: FormProps) {
 type Change = TeamPlan["changes"][number];
 
 const PLAN_COLUMNS: readonly Column<Change>[] = [
-  { head: "Plan", kind: "name", cell: ({ setting }) => setting },
+  { head: "What changes", kind: "name", cell: ({ setting }) => setting },
   { head: "Now", cell: ({ before }) => before },
   { head: "After saving", cell: ({ after }) => after },
 ];
@@ -127,8 +149,14 @@ function Plan({ changes, fairShares, warnings }: TeamPlan) {
   const rows = [...changes, ...shares];
   return (
     <div class="team-numbers">
-      <Table label="Plan" columns={PLAN_COLUMNS} rows={rows} keyOf={({ setting }) => setting} />
-      <p class="muted">{fairShares?.length === 0 && "No team's fair share changes now."}</p>
+      <h3>Preview</h3>
+      <Table label="Preview" columns={PLAN_COLUMNS} rows={rows} keyOf={({ setting }) => setting} />
+      <p class="muted">
+        {fairShares &&
+          (shares.length === 0
+            ? "No team's fair share changes now."
+            : "A guarantee applies even if it is above the fair share.")}
+      </p>
       {warnings.map((warning) => (
         <p class="warning">{warning}</p>
       ))}

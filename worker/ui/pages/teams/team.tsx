@@ -1,7 +1,9 @@
 /** One team: its three numbers, its waiting work, its people and its settings. */
+
 import { Users } from "lucide";
 import type { Team } from "../../../sdk/teams.ts";
 import { type TeamAmounts, teamSettingRows } from "../../../sdk/views/team.ts";
+import { RESERVING_ROLE } from "../../../std/first-line.ts";
 import { formatAmount } from "../../../std/readable.ts";
 import { pageLink, teamLink } from "../../client/links.ts";
 import { navigate, useParameters } from "../../client/location.ts";
@@ -17,6 +19,14 @@ import { Settings } from "./settings.tsx";
 import { Waiting } from "./waiting.tsx";
 
 type Resource = keyof TeamAmounts;
+
+const DEFAULTS: ReadonlyMap<string, string> = new Map([
+  ["*", "Work that names no team belongs to this one."],
+  [
+    RESERVING_ROLE,
+    "The default team of sets, and of services with volumes or on the private network.",
+  ],
+]);
 
 export function TeamPage({ ids }: { readonly ids: readonly string[] }) {
   const name = ids.join("/");
@@ -40,7 +50,7 @@ export function TeamPage({ ids }: { readonly ids: readonly string[] }) {
   return (
     <Page
       title={name}
-      summary={name === "*" && "Work that names no team belongs to this one."}
+      summary={DEFAULTS.get(name)}
       properties={Object.fromEntries(settings)}
       command={["team", "show", name]}
       actions={[
@@ -83,7 +93,18 @@ function Summary({ name, team }: { readonly name: string; readonly team: Team | 
 function Numbers({ team }: { readonly team: Team }) {
   const hasGpus = NUMBERS.some(([, key]) => team[key]?.gpus);
   const rows: readonly Resource[] = hasGpus ? ["cpus", "mem", "gpus"] : ["cpus", "mem"];
-  const columns: readonly Column<Resource>[] = [
+  const columns = numberColumns(team);
+  const tasks = <a href={pageLink("tasks", { role: team.name, state: "live" })}>Its tasks</a>;
+  return (
+    <Section title="Use and fair share" aside={tasks}>
+      <Table label="Use and fair share" columns={columns} rows={rows} keyOf={(it) => it} />
+      <NumbersNote />
+    </Section>
+  );
+}
+
+export function numberColumns(team: Team): readonly Column<Resource>[] {
+  return [
     { head: "Resource", kind: "name", cell: resourceTitle },
     ...NUMBERS.map(
       ([head, key]): Column<Resource> => ({
@@ -93,11 +114,4 @@ function Numbers({ team }: { readonly team: Team }) {
       }),
     ),
   ];
-  const tasks = <a href={pageLink("tasks", { role: team.name, state: "live" })}>Its tasks</a>;
-  return (
-    <Section title="Use and fair share" aside={tasks}>
-      <Table label="Use and fair share" columns={columns} rows={rows} keyOf={(it) => it} />
-      <NumbersNote />
-    </Section>
-  );
 }

@@ -1,7 +1,9 @@
 /** Who uses the cluster, what each team's fair share is, and who waits. */
+
 import { Users } from "lucide";
 import type { Team } from "../../../sdk/teams.ts";
 import { teamAmountsText, teamSettingRows } from "../../../sdk/views/team.ts";
+import { teamLabel } from "../../../std/first-line.ts";
 import { formatSpan } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
 import { teamLink } from "../../client/links.ts";
@@ -26,11 +28,11 @@ const ORDERS: Readonly<Record<string, string>> = {
   random: "a random team, by weight",
 };
 
-const columns: readonly Column<Team>[] = [
+export const columns: readonly Column<Team>[] = [
   {
     head: "Team",
     kind: "name",
-    cell: ({ name }) => <a href={teamLink(name)}>{name === "*" ? "* (default)" : name}</a>,
+    cell: ({ name }) => <a href={teamLink(name)}>{teamLabel(name)}</a>,
   },
   ...NUMBERS.map(
     ([head, key]): Column<Team> => ({ head, cell: (team) => teamAmountsText(team[key]) }),

@@ -89,7 +89,7 @@ function WaitingRuns({ role, claims }: WaitingRunsProps) {
     const shown = <Shown shown={runs} count={count - all.length + runs.length} />;
     return (
       runs.length > 0 && (
-        <Section title="More waiting runs" aside={shown}>
+        <Section title="Runs further back in their team's queue" aside={shown}>
           <Table label="Waiting runs" columns={columns} rows={runs} keyOf={({ id }) => id} />
         </Section>
       )

@@ -5,6 +5,7 @@ import { ChartColumn } from "lucide";
 import type { Priced, UsageGroup, UsageMeasure } from "../../../protocol/records/usage.ts";
 import type { UsageReport } from "../../../protocol/records/usage-report.ts";
 import { asEntered } from "../../../sdk/paths.ts";
+import { teamLabel } from "../../../std/first-line.ts";
 import { formatNumber } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
 import { agentLink, frameworkLink, teamLink } from "../../client/links.ts";
@@ -75,7 +76,7 @@ function hours(line: Line, measure: UsageMeasure, name: string): string {
 }
 
 function nameOf({ role, user, framework, agent, day, hour }: Line) {
-  if (role) return <a href={teamLink(role)}>{role}</a>;
+  if (role) return <a href={teamLink(role)}>{teamLabel(role)}</a>;
   if (framework) return <a href={frameworkLink(framework.id)}>{frameworkTitle(framework)}</a>;
   return agent ? (
     <a href={agentLink(agent.id)}>{agent.hostname || agent.id}</a>
@@ -125,7 +126,6 @@ function Report({ usage, total, prices, next, incomplete }: UsageReport) {
     },
     {
       head: "Share of CPU",
-      kind: "extra",
       cell: (line) => line !== total && <Share part={cpusOf(line)} whole={cpusOf(total)} />,
     },
     ...resourceNames([total.allocated]).flatMap((name) => [

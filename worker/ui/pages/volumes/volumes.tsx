@@ -19,7 +19,7 @@ import { Empty, Page } from "../../parts/page.tsx";
 import { usePager } from "../../parts/pager.tsx";
 import { RowActions } from "../../parts/row-actions.tsx";
 import { State } from "../../parts/state.tsx";
-import { type Column, Table } from "../../parts/table.tsx";
+import { type Column, Table, WHOLE_NAME } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
 import { type FilterNames, filterFlags, filtersIn } from "../../text/filters.ts";
 import { actionsOf, changes, openNewVolume } from "./actions.tsx";
@@ -41,7 +41,7 @@ const columns: readonly Column<MeasuredVolume>[] = [
     head: "State",
     cell: ({ state }) => <State state={state} mark={stateMark(state, volumeStateViews)} />,
   },
-  { head: "Name", kind: "name", cell: ({ name }) => name },
+  { head: "Name", kind: "name", cell: ({ name }) => <span style={WHOLE_NAME}>{name}</span> },
   {
     head: "Service",
     cell: ({ service, state, member, shared_by }) => (
