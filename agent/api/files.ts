@@ -8,7 +8,7 @@ import { type Answer, answerOf, type ErrorAnswer, errorAnswer } from "../../work
 import type { Query } from "../../worker/api/request.ts";
 import { asLine, requestErrors } from "../../worker/api/request-errors.ts";
 import { modeText } from "../../worker/protocol/file-mode.ts";
-import { readLogAccept } from "../../worker/protocol/log-stream.ts";
+import { readLogAccept, readLogStartAccept } from "../../worker/protocol/log-stream.ts";
 import { UNROTATED_TYPE } from "../../worker/protocol/task-output.ts";
 import type * as agent from "../../worker/protocol/v1/agent.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
@@ -192,6 +192,9 @@ export async function readFile(
   const root = filesRoot(view);
   const asLog = readLogAccept(accept, Number(offset));
   if (asLog !== undefined) return await view.logStreams.answer(root, path, asLog);
+  const logView = readLogStartAccept(accept);
+  const start = logView && (await view.logStreams.answerStart(root, path, logView));
+  if (start !== undefined) return start;
   const read = await readSandboxFile(root, { path, offset, length });
   if (!read.ok) return errorAnswer(fileErrors, read.error);
   const response = { type: "READ_FILE", read_file: read.value } as const;

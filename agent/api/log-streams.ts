@@ -12,6 +12,7 @@ import {
   LOG_TYPE,
   type LogRecord,
   type LogRequest,
+  type LogView,
 } from "../../worker/protocol/log-stream.ts";
 import { outputStreams } from "../../worker/protocol/task-output.ts";
 import { ok, type Result } from "../../worker/std/result.ts";
@@ -19,7 +20,7 @@ import { ignoreErrors } from "../containerizer/host/files.ts";
 import type { AgentState } from "../core/state.ts";
 import type { FilesError, FilesRoot } from "../host/files.ts";
 import type { CallStream } from "../host/linked-call.ts";
-import { type LogFile, LogReader } from "../host/output/log-reader.ts";
+import { type LogFile, type LogPiece, LogReader } from "../host/output/log-reader.ts";
 import type { LogWatch } from "../host/upkeep/upkeep.ts";
 
 /** Half of the calls that a relay allows one agent. Further readers get one record per request. */
@@ -60,6 +61,23 @@ export class LogStreams {
       headers: { "Content-Type": LOG_TYPE },
       pieces: (signal) => this.#stream(reader, first.value, { ...request, signal }),
     };
+  }
+
+  /**
+   * One record for each log, from the start of `view`. Undefined: the client has to use plain
+   * reads, which also report any error.
+   */
+  async answerStart(root: FilesRoot, path: string, view: LogView): Promise<Answer | undefined> {
+    // Whoever may read a task's stdout may read its stderr.
+    const isBoth = view.withStderr && path.endsWith("/stdout");
+    const records: Uint8Array[] = [];
+    for (const each of isBoth ? [path, path.replace(/stdout$/, "stderr")] : [path]) {
+      const reader = new LogReader(root, each, { after: "", offset: 0 });
+      const piece = await this.#logs.betweenRotations(() => reader.readStart(view));
+      if (!piece.ok || piece.value === undefined) return undefined;
+      records.push(encodeLogRecord(this.#recordOf(piece.value)));
+    }
+    return answerOf(LOG_TYPE, Buffer.concat(records));
   }
 
   async *#stream(
@@ -108,12 +126,14 @@ export class LogStreams {
   async #read(reader: LogReader): Promise<Result<Read, FilesError>> {
     const piece = await this.#logs.betweenRotations(() => reader.read());
     if (!piece.ok) return piece;
-    const { isAtEnd, newest, ...rest } = piece.value;
+    return ok({ record: this.#recordOf(piece.value), newest: piece.value.newest });
+  }
+
+  #recordOf({ isAtEnd, newest, ...rest }: LogPiece): LogRecord {
     const hasExited = this.#hasExited(newest);
     // The task may have written its last lines during the read.
     const hasMore = !isAtEnd || (hasExited && hasChanged(newest));
-    const state = hasMore ? "MORE" : hasExited ? "EXITED" : "CURRENT";
-    return ok({ record: { ...rest, state }, newest });
+    return { ...rest, state: hasMore ? "MORE" : hasExited ? "EXITED" : "CURRENT" };
   }
 
   /** False for every file but the stdout or stderr of a task with its own container. */

@@ -30,3 +30,27 @@ export function parseMarks(text: string): readonly OutputMark[] {
   }
   return marks;
 }
+
+/** One file of a rotated log, with the text of its samples. */
+export interface SampledFile {
+  readonly size: number;
+  readonly mtimeNs: bigint;
+  readonly times: string;
+}
+
+/** The marks of `files` (oldest first) as one log. The last mark is the log as it is now. */
+export function joinMarks(files: readonly SampledFile[]): readonly OutputMark[] {
+  let end = 0;
+  return files.flatMap(({ size, mtimeNs, times }) => {
+    const base = end;
+    end += size;
+    const earlier = parseMarks(times).filter((mark) => mark.size < size);
+    const all = size === 0 ? [] : [...earlier, { size, timeMs: Number(mtimeNs / 1_000_000n) }];
+    return all.map((mark) => ({ ...mark, size: base + mark.size }));
+  });
+}
+
+/** Where reading starts: on the last older byte, which shows whether a line begins after it. */
+export function offsetSince(marks: readonly OutputMark[], sinceMs = 0): number {
+  return (marks.findLast(({ timeMs }) => timeMs < sinceMs)?.size ?? 1) - 1;
+}

@@ -4,6 +4,7 @@ import type { TaskRecord } from "../../../worker/protocol/records/records.ts";
 import { serviceOf, taskIdPrefixOf } from "../../../worker/protocol/services/framework.ts";
 import { outputStreams } from "../../../worker/protocol/task-output.ts";
 import { isTerminal } from "../../../worker/protocol/task-state.ts";
+import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import { MOMENT_FORM, parseMomentMs } from "../../../worker/std/moment.ts";
 import {
@@ -15,7 +16,7 @@ import {
 } from "../toolkit/command.ts";
 import { changes } from "../toolkit/list/changes.ts";
 import { groupNotice, servicesInGroup, shortMatches } from "../toolkit/lookup/names.ts";
-import { TASK_HELP, taskLabel } from "../toolkit/lookup/task-aliases.ts";
+import { partsOf, TASK_HELP, taskLabel } from "../toolkit/lookup/task-aliases.ts";
 import { lookUpTask } from "../toolkit/lookup/task-lookup.ts";
 import { untilInterrupted } from "../toolkit/tasks/log-view.ts";
 import {
@@ -92,8 +93,7 @@ export async function showLogsOf(
     if (error instanceof CommandExit && word !== "") return error;
     throw error;
   });
-  // A group's name is also the start of its tasks' ids, and may be a service's short name.
-  if (task instanceof CommandExit || taskLabel(task).includes(`/${word}/`)) {
+  if (task instanceof CommandExit || mayNameGroup(word, task)) {
     const code = await showGroupLogs(context, word, choice);
     if (code !== undefined) return code;
   }
@@ -106,6 +106,14 @@ export async function showLogsOf(
     const { followLaunches } = await import("../toolkit/tasks/follow-launches.ts");
     return await followLaunches(context, word, { ...choice, task }, signal);
   });
+}
+
+/** A group's name is also the start of its tasks' ids, and may be a service's short name. */
+function mayNameGroup(word: string, task: mesos.Task): boolean {
+  // No group has the ID of a service, but an ended task's service may have been deleted.
+  if (task.state === "TASK_RUNNING" && partsOf(task.task_id.value)?.service === `/${word}`)
+    return false;
+  return taskLabel(task).includes(`/${word}/`);
 }
 
 /** With `--json` both streams would share our stdout, so stderr must be asked for. */

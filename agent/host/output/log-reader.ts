@@ -13,8 +13,17 @@ import {
   LOG_PIECE_BYTES,
   type LogPosition,
   type LogRecord,
+  type LogView,
   rotatedFileId,
 } from "../../../worker/protocol/log-stream.ts";
+import {
+  joinMarks,
+  marksText,
+  OUTPUT_TIMES_BYTES,
+  offsetSince,
+  type SampledFile,
+  timesPathOf,
+} from "../../../worker/protocol/output-times.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { errnoOf } from "../../containerizer/host/files.ts";
 import { type FilesError, type FilesRoot, openedPath, openSandboxFile } from "../files.ts";
@@ -24,6 +33,9 @@ import { continuesDeleted, type LogDrop } from "../upkeep/log-rotation.ts";
 const CHECKED_BYTES = 256;
 /** A task can create any number of files that look rotated. */
 const FILES_MAX = 1_000;
+/** No log is rotated while `readStart` runs, so it leaves larger searches to the client. */
+const START_MAX = { files: 10, tailBytes: 4 * 1024 * 1024 };
+const LINE_FEED = 0x0a;
 
 export interface LogFile {
   /** The real path. */
@@ -41,6 +53,9 @@ export interface LogPiece extends Omit<LogRecord, "state"> {
 interface OpenLogFile extends LogFile {
   readonly handle: FileHandle;
   readonly id: string;
+  /** The path in the file API. */
+  readonly name: string;
+  readonly mtimeNs: bigint;
 }
 
 /** The files from a position on. */
@@ -69,24 +84,52 @@ export class LogReader {
 
   /** Reads the next piece, which is empty at the end of the log. */
   read(): Promise<Result<LogPiece, FilesError>> {
-    return this.#withChain(async (chain) => {
+    return this.#withChain((chain) => this.#readPiece(chain));
+  }
+
+  /**
+   * Moves to the start of `view`, and reads the piece there. The position must be the log's start.
+   * Undefined if the search would be long, or the samples cannot be read.
+   */
+  readStart({ tail, sinceMs }: LogView): Promise<Result<LogPiece | undefined, FilesError>> {
+    return this.#withChain(async (chain, handles) => {
       const files = [...chain.rotated, chain.newest];
-      let { offset } = this.#position;
-      let bytes = await readAround(files, offset);
-      if (!this.#isIntact(chain, bytes)) {
-        this.#hasGap = true;
-        offset = 0;
-        bytes = await readAround(files, offset);
+      if (files.length > START_MAX.files) return undefined;
+      const tailOffset = tail === undefined ? 0 : await findTail(files, tail);
+      if (tailOffset === undefined) return undefined;
+      const sampled: SampledFile[] = [];
+      for (const file of files) {
+        const times = await this.#open(timesPathOf(file.name), handles);
+        if (!times.ok && times.error.code === "FAILED") return undefined;
+        const text = times.ok ? await readRange([times.value], 0, OUTPUT_TIMES_BYTES) : "";
+        sampled.push({ ...file, times: text.toString() });
       }
-      const data = bytes.subarray(Math.min(offset, CHECKED_BYTES));
-      const end = offset + data.length;
-      this.#moveTo(chain, end, bytes);
-      const hasGap = this.#hasGap;
-      this.#hasGap = false;
-      const { path, inode, size } = chain.newest;
-      const newest = { path, inode, size };
-      return { data, position: this.#position, hasGap, isAtEnd: end >= sizeOf(files), newest };
+      const marks = joinMarks(sampled);
+      const offset = Math.max(tailOffset, offsetSince(marks, sinceMs));
+      // A client takes a single mark to mean that the log has no samples, so two earlier ones stay.
+      const needed = marks.filter((_, at) => (marks[at + 2]?.size ?? Infinity) > offset);
+      this.#position = { after: "", offset };
+      return { ...(await this.#readPiece(chain)), start: { offset, times: marksText(needed) } };
     });
+  }
+
+  async #readPiece(chain: Chain): Promise<LogPiece> {
+    const files = [...chain.rotated, chain.newest];
+    let { offset } = this.#position;
+    let bytes = await readAround(files, offset);
+    if (!this.#isIntact(chain, bytes)) {
+      this.#hasGap = true;
+      offset = 0;
+      bytes = await readAround(files, offset);
+    }
+    const data = bytes.subarray(Math.min(offset, CHECKED_BYTES));
+    const end = offset + data.length;
+    this.#moveTo(chain, end, bytes);
+    const hasGap = this.#hasGap;
+    this.#hasGap = false;
+    const { path, inode, size } = chain.newest;
+    const newest = { path, inode, size };
+    return { data, position: this.#position, hasGap, isAtEnd: end >= sizeOf(files), newest };
   }
 
   /** Keeps the position when a rotation deletes the start of a log, and all files before it. */
@@ -129,7 +172,9 @@ export class LogReader {
     this.#position = { after, offset, check };
   }
 
-  async #withChain<T>(work: (chain: Chain) => Promise<T>): Promise<Result<T, FilesError>> {
+  async #withChain<T>(
+    work: (chain: Chain, handles: FileHandle[]) => Promise<T>,
+  ): Promise<Result<T, FilesError>> {
     const handles: FileHandle[] = [];
     try {
       const newest = await this.#open(this.#path, handles);
@@ -147,7 +192,7 @@ export class LogReader {
         }
         rotated.unshift(file.value);
       }
-      return ok(await work({ after, rotated, newest: newest.value }));
+      return ok(await work({ after, rotated, newest: newest.value }, handles));
     } catch (cause) {
       return err({ code: "FAILED", path: this.#path, errno: errnoOf(cause) });
     } finally {
@@ -165,16 +210,33 @@ export class LogReader {
     this.#folder ??= dirname(path);
     if (dirname(path) !== this.#folder) return err({ code: "NOT_FOUND", path: name });
     const facts = await handle.stat({ bigint: true });
-    const size = Number(facts.size);
-    return ok({ handle, path, inode: facts.ino, size, id: rotatedFileId(facts) });
+    const { ino: inode, size, mtimeNs } = facts;
+    return ok({ handle, name, path, inode, size: Number(size), mtimeNs, id: rotatedFileId(facts) });
   }
 }
 
 /** Reads the checked bytes before `offset`, and one piece after it. */
-async function readAround(files: readonly OpenLogFile[], offset: number): Promise<Uint8Array> {
-  let from = Math.max(0, offset - CHECKED_BYTES);
-  const to = Math.min(offset + LOG_PIECE_BYTES, sizeOf(files));
-  const bytes = Buffer.alloc(Math.max(0, to - from));
+function readAround(files: readonly OpenLogFile[], offset: number): Promise<Uint8Array> {
+  return readRange(files, Math.max(0, offset - CHECKED_BYTES), offset + LOG_PIECE_BYTES);
+}
+
+/** The offset of the last `lines` lines, as the SDK counts them. Undefined if they are too long. */
+async function findTail(files: readonly OpenLogFile[], lines: number): Promise<number | undefined> {
+  const total = sizeOf(files);
+  if (lines === 0) return total;
+  // A newline in the last byte does not start another line.
+  for (let end = total - 1, left = lines; end > 0; end -= LOG_PIECE_BYTES) {
+    if (total - end > START_MAX.tailBytes) return undefined;
+    const from = Math.max(0, end - LOG_PIECE_BYTES);
+    const data = await readRange(files, from, end);
+    for (let at = data.length - 1; at >= 0; at--)
+      if (data[at] === LINE_FEED && --left === 0) return from + at + 1;
+  }
+  return 0;
+}
+
+async function readRange(files: readonly OpenLogFile[], from: number, to: number): Promise<Buffer> {
+  const bytes = Buffer.alloc(Math.max(0, Math.min(to, sizeOf(files)) - from));
   let filled = 0;
   for (const { handle, size } of files) {
     const length = Math.min(size - from, bytes.length - filled);

@@ -8,15 +8,49 @@ import {
   LOG_TYPE,
   type LogPosition,
   type LogRecord,
+  type LogView,
   logAccept,
+  logStartAccept,
 } from "../../protocol/log-stream.ts";
+import { type OutputMark, parseMarks } from "../../protocol/output-times.ts";
 import { RecordDecoder } from "../../protocol/wire/record-io.ts";
 import { SchedulerError } from "../error.ts";
 import type { Operator } from "../operator.ts";
 import { type AgentPlace, openAnswer } from "./agent-files.ts";
 import type { RotatedFile } from "./rotated-log.ts";
 
-const RECORD_BYTES = 2 * LOG_PIECE_BYTES;
+/** Leaves room for the marks of a `LogStart`. */
+const RECORD_BYTES = 16 * LOG_PIECE_BYTES;
+
+/** The first piece of a `LogView`, and all that is needed to date it and to continue after it. */
+export interface FirstPiece extends LogRecord {
+  /** Where the data begins, as the marks count. */
+  readonly offset: number;
+  /** The last one is the log's end. An empty log has none. */
+  readonly marks: readonly OutputMark[];
+}
+
+/**
+ * One for each log, in one request. None if the agent is too old, leaves a long search to the
+ * client, or lacks a file. Throws a `SchedulerError`.
+ */
+export async function readFirstPieces(
+  operator: Operator,
+  place: AgentPlace,
+  { signal, ...view }: LogView & { readonly signal: AbortSignal },
+): Promise<readonly FirstPiece[]> {
+  const request = { offset: 0, accept: logStartAccept(view), signal };
+  const records = await openRecords(operator, place, request).catch((error: unknown) => {
+    // The other log may exist. Plain reads report which one is missing.
+    if (!SchedulerError.is(error, "NOT_FOUND")) throw error;
+  });
+  const pieces: FirstPiece[] = [];
+  for await (const record of records ?? []) {
+    if (record.start === undefined) throw invalidRecord(place);
+    pieces.push({ ...record, offset: record.start.offset, marks: parseMarks(record.start.times) });
+  }
+  return pieces;
+}
 
 export class LogStream {
   readonly #operator: Operator;
@@ -48,38 +82,58 @@ export class LogStream {
     readonly waits: boolean;
     readonly signal: AbortSignal;
   }): AsyncGenerator<Uint8Array, void> {
-    const { agentId, path } = this.#place;
     this.state = undefined;
-    // The length applies only to an older agent, whose response is of no use here.
-    const read_file = { path, offset: BigInt(this.#position.offset), length: 0n };
-    const answer = await openAnswer(this.#operator, agentId, {
-      call: { type: "READ_FILE", read_file },
+    const records = await openRecords(this.#operator, this.#place, {
+      offset: this.#position.offset,
       accept: logAccept({ ...this.#position, waits: options.waits }),
       signal: options.signal,
     });
-    if (answer.type !== LOG_TYPE) {
-      answer.close();
-      this.state = "UNSUPPORTED";
-      return;
+    if (records === undefined) this.state = "UNSUPPORTED";
+    for await (const record of records ?? []) {
+      this.#position = record.position;
+      this.state = record.state;
+      if (record.hasGap) this.#onGap();
+      yield record.data;
     }
-    const decoder = new RecordDecoder(RECORD_BYTES);
-    const invalid = (): SchedulerError =>
-      new SchedulerError("PROTOCOL", `agent ${agentId} sent an invalid log record for ${path}`);
-    for await (const bytes of answer.bytes) {
-      const { records, error } = decoder.push(bytes);
-      for (const content of records) {
-        const record = decodeLogRecord(content);
-        if (record === undefined) throw invalid();
-        this.#position = record.position;
-        this.state = record.state;
-        if (record.hasGap) this.#onGap();
-        yield record.data;
-      }
-      if (error !== undefined) throw invalid();
-    }
-    if (this.state === undefined || !decoder.end().ok)
-      throw new SchedulerError("UNAVAILABLE", `the connection to agent ${agentId} was lost`);
   }
+}
+
+/** Yields at least one record, or throws. Undefined if the agent responds with another type. */
+async function openRecords(
+  operator: Operator,
+  place: AgentPlace,
+  request: { readonly offset: number; readonly accept: string; readonly signal: AbortSignal },
+): Promise<AsyncGenerator<LogRecord, void> | undefined> {
+  // The length applies only to an older agent, whose response is of no use here.
+  const read_file = { path: place.path, offset: BigInt(request.offset), length: 0n };
+  const call = { type: "READ_FILE", read_file } as const;
+  const answer = await openAnswer(operator, place.agentId, { ...request, call });
+  if (answer.type === LOG_TYPE) return recordsOf(answer.bytes, place);
+  answer.close();
+  return undefined;
+}
+
+async function* recordsOf(
+  body: AsyncIterable<Uint8Array>,
+  place: AgentPlace,
+): AsyncGenerator<LogRecord, void> {
+  const decoder = new RecordDecoder(RECORD_BYTES);
+  let record: LogRecord | undefined;
+  for await (const bytes of body) {
+    const { records, error } = decoder.push(bytes);
+    for (const content of records) {
+      record = decodeLogRecord(content);
+      if (record === undefined) throw invalidRecord(place);
+      yield record;
+    }
+    if (error !== undefined) throw invalidRecord(place);
+  }
+  if (record === undefined || !decoder.end().ok)
+    throw new SchedulerError("UNAVAILABLE", `the connection to agent ${place.agentId} was lost`);
+}
+
+function invalidRecord({ agentId, path }: AgentPlace): SchedulerError {
+  return new SchedulerError("PROTOCOL", `agent ${agentId} sent an invalid log record for ${path}`);
 }
 
 /** Those of `rotated` (newest first) that precede the position's offset. */

@@ -1,14 +1,14 @@
 /** Reads a log that is on an agent: all of it, a time range or its last lines, and what follows. */
 import type { LogPosition } from "../../protocol/log-stream.ts";
-import type { OutputMark } from "../../protocol/output-times.ts";
+import { type OutputMark, offsetSince } from "../../protocol/output-times.ts";
 import { SchedulerError } from "../error.ts";
 import type { Operator } from "../operator.ts";
 import type { AgentPlace } from "./agent-files.ts";
-import { filesBefore } from "./log-stream.ts";
+import { type FirstPiece, filesBefore } from "./log-stream.ts";
 import { CAUGHT_UP, type DatedBytes, LineDates } from "./log-times.ts";
 import { readPieces } from "./read-pieces.ts";
 import { listRotated, type RotatedFile } from "./rotated-log.ts";
-import { type FollowOptions, followFile, followPushed } from "./sandbox.ts";
+import { type FollowOptions, followFile, followFrom, followPushed } from "./sandbox.ts";
 
 const POLL_MS = { initial: 100, max: 1_000 };
 /** How long to wait for an unreachable agent after the writer has ended. */
@@ -27,6 +27,8 @@ export interface LogOptions extends TimeRange, Pick<FollowOptions, "ended" | "si
   readonly tail?: number | undefined;
   /** From `readMarks`. Bytes beyond them are dated as they arrive. */
   readonly marks?: readonly OutputMark[];
+  /** From `readFirstPieces`, with the same `tail` and `sinceMs`. The log continues after it. */
+  readonly first?: FirstPiece | undefined;
   /** Many logs are read side by side. */
   readonly isOneOfMany?: boolean;
 }
@@ -62,11 +64,20 @@ export async function* readLog(
 async function* logBytes(
   operator: Operator,
   place: AgentPlace,
-  { follow, tail, marks = [], sinceMs, isOneOfMany, ...watch }: LogOptions,
+  { follow, tail, marks = [], sinceMs, first, isOneOfMany, ...watch }: LogOptions,
 ): AsyncGenerator<Uint8Array | number, void> {
   // Until a task has its own sandbox, `latest` may lead to an earlier task with the same ID.
   const endsAtExit = !place.path.split("/").includes("latest");
   const following = { ...place, ...watch, pollMs: POLL_MS, graceMs: GRACE_MS, endsAtExit };
+  if (first !== undefined) {
+    const { offset, data, position, state } = first;
+    yield offset;
+    yield data;
+    if (state === "EXITED" && endsAtExit) return;
+    if (follow) return yield* followFrom(operator, following, position);
+    const rest = followFrom(operator, { ...following, ended: Promise.resolve() }, position);
+    return yield* upTo(rest, (first.marks.at(-1)?.size ?? 0) - offset - data.length);
+  }
   let pushed: LogPosition | undefined;
   if (follow && tail === undefined && sinceMs === undefined) {
     // The agent pushes the rotated files too, so there is no need to list them first.
@@ -113,16 +124,21 @@ async function* logBytes(
     offset += piece.data.length;
     end ??= piece.size;
   }
-  if (end !== undefined && offset >= end) return;
-  // A rotation has taken the rest away.
-  for await (const bytes of followFile(operator, {
-    ...options,
-    offset,
-    ended: Promise.resolve(),
-  })) {
-    yield bytes.subarray(0, (end ?? Infinity) - offset);
-    offset += bytes.length;
-    if (offset >= (end ?? Infinity)) return;
+  // A rotation may have taken the rest away.
+  const rest = followFile(operator, { ...options, offset, ended: Promise.resolve() });
+  yield* upTo(rest, (end ?? Infinity) - offset);
+}
+
+/** A growing log has no other end. Sends no request if no byte is left. */
+async function* upTo(
+  log: AsyncIterable<Uint8Array>,
+  bytesLeft: number,
+): AsyncGenerator<Uint8Array, void> {
+  if (bytesLeft <= 0) return;
+  for await (const bytes of log) {
+    yield bytes.subarray(0, bytesLeft);
+    bytesLeft -= bytes.length;
+    if (bytesLeft <= 0) return;
   }
 }
 
@@ -169,9 +185,4 @@ export async function findTail(
     }
   }
   return { offset: 0, size };
-}
-
-/** Where reading starts: on the last older byte, which shows whether a line begins after it. */
-function offsetSince(marks: readonly OutputMark[], sinceMs = 0): number {
-  return (marks.findLast(({ timeMs }) => timeMs < sinceMs)?.size ?? 1) - 1;
 }

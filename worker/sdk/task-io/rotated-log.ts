@@ -9,9 +9,10 @@
 
 import { rotatedFileId } from "../../protocol/log-stream.ts";
 import {
+  joinMarks,
   OUTPUT_TIMES_BYTES,
   type OutputMark,
-  parseMarks,
+  type SampledFile,
   timesPathOf,
 } from "../../protocol/output-times.ts";
 import type { FileInfo } from "../../protocol/v1/mesos.ts";
@@ -243,19 +244,16 @@ export async function readMarks(
   const folder = newest.slice(0, newest.lastIndexOf("/"));
   const files = await listFolder(operator, { agentId, path: folder });
   const older = scope === "NEWEST" ? [] : rotatedFiles(newest, files).map((file) => file.path);
-  const marks: OutputMark[] = [];
+  const sampled: SampledFile[] = [];
   for (const path of [...older.toReversed(), newest]) {
     const [log, times] = [path, timesPathOf(path)].map((wanted) =>
       files.find((file) => nameOf(file.path) === nameOf(wanted)),
     );
-    const [base, size] = [marks.at(-1)?.size ?? 0, Number(log?.size ?? 0)];
-    if (size === 0) continue;
-    const text = times ? await readTimes(operator, { agentId, path }) : "";
-    const earlier = parseMarks(text).filter((mark) => mark.size < size);
-    const now = { size, timeMs: Number((log?.mtime?.nanoseconds ?? 0n) / 1_000_000n) };
-    marks.push(...[...earlier, now].map((mark) => ({ ...mark, size: base + mark.size })));
+    const size = Number(log?.size ?? 0);
+    const text = times && size > 0 ? await readTimes(operator, { agentId, path }) : "";
+    sampled.push({ size, mtimeNs: log?.mtime?.nanoseconds ?? 0n, times: text });
   }
-  return marks;
+  return joinMarks(sampled);
 }
 
 async function readTimes(operator: Operator, { agentId, path }: AgentPlace): Promise<string> {

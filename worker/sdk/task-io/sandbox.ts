@@ -74,7 +74,16 @@ export async function* followFile(
   operator: Operator,
   options: FollowOptions,
 ): AsyncGenerator<Uint8Array, void> {
-  const rest = yield* followPushed(operator, options);
+  yield* followFrom(operator, options);
+}
+
+/** Like `followFile`. A `position` replaces the options `offset` and `older`. */
+export async function* followFrom(
+  operator: Operator,
+  options: FollowOptions,
+  position?: LogPosition,
+): AsyncGenerator<Uint8Array, void> {
+  const rest = yield* followPushed(operator, options, position);
   if (rest !== undefined) yield* followPolled(operator, options, rest);
 }
 
@@ -82,9 +91,10 @@ export async function* followFile(
 export async function* followPushed(
   operator: Operator,
   options: FollowOptions,
+  from?: LogPosition,
 ): AsyncGenerator<Uint8Array, LogPosition | undefined> {
   const { agentId, path, offset = 0, older, endsAtExit, onGap = () => {} } = options;
-  const position = { after: older && (older[0]?.id ?? ""), offset };
+  const position = from ?? { after: older && (older[0]?.id ?? ""), offset };
   const log = new LogStream(operator, { agentId, path, position, onGap });
   yield* rounds(operator, options, async function* ({ hasEnded, signal, end }) {
     // The agent does not see every end. A request that does not wait then reads the rest.

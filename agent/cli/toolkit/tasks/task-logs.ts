@@ -1,13 +1,13 @@
 /** Prints the output of tasks, with their streams merged in the order of their times. */
 
 import { shortId } from "../../../../worker/protocol/ids.ts";
-import type { OutputMark } from "../../../../worker/protocol/output-times.ts";
 import type { TaskRecord } from "../../../../worker/protocol/records/records.ts";
 import type { OutputStream } from "../../../../worker/protocol/task-output.ts";
 import { isTerminal } from "../../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { pause } from "../../../../worker/sdk/back-off.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
+import { type FirstPiece, readFirstPieces } from "../../../../worker/sdk/task-io/log-stream.ts";
 import {
   type DatedBytes,
   mergeByTime,
@@ -83,8 +83,13 @@ export async function startLogs(
       : Promise.resolve();
     const problems: string[] = [];
     const isMerged = !wanted.isFromStart && (isOneOfMany || wanted.streams.length > 1);
-    const logs = wanted.streams.map((stream) => {
-      const reading = { stream, ended, signal, isOneOfMany, isMerged, problems };
+    let asked: Promise<readonly FirstPiece[]> | undefined;
+    const logs = wanted.streams.map((stream, at) => {
+      const firstPiece = async (): Promise<FirstPiece | undefined> => {
+        asked ??= firstPiecesOf(context, wanted, { signal, isOneOfMany });
+        return (await asked)[at];
+      };
+      const reading = { stream, ended, signal, isOneOfMany, isMerged, problems, firstPiece };
       const log = readStream(context, wanted, reading);
       const sink = outputSink(context, wanted.task.task_id.value, stream, wanted.prefix);
       const isImpatient = wanted.follow && isMerged;
@@ -123,6 +128,7 @@ interface Reading extends Pick<LogOptions, "ended" | "signal" | "isOneOfMany"> {
   readonly isMerged: boolean;
   /** Gets a message unless all that is left of the stream was read. */
   readonly problems: string[];
+  firstPiece(): Promise<FirstPiece | undefined>;
 }
 
 async function* readStream(
@@ -145,8 +151,8 @@ async function* readStream(
     if (signal.aborted) return;
     const kept = await keptInstead(context, wanted, stream, signal);
     if (kept === undefined) {
-      const marks = await marksOf(context, wanted, { ...reading, what });
-      const options = { follow, tail, sinceMs, marks, ended, signal, onGap, isOneOfMany };
+      const start = await startOf(context, wanted, { ...reading, what });
+      const options = { ...start, follow, tail, sinceMs, ended, signal, onGap, isOneOfMany };
       const log = readLog(context.operator, outputPlace(idsOf(task), stream), options);
       return yield* timestamps
         ? withLinePrefix(log, (ms) => `${new Date(ms).toISOString()} `)
@@ -198,21 +204,41 @@ function needsTimes({ sinceMs, timestamps }: LogChoice): boolean {
   return sinceMs !== undefined || timestamps === true;
 }
 
-async function marksOf(
+/** In the order of `streams`, which has stdout first. */
+async function firstPiecesOf(
+  { operator }: CommandContext,
+  { task, streams: [stream, other], follow, tail, sinceMs }: Wanted,
+  { signal, isOneOfMany }: Pick<Reading, "signal" | "isOneOfMany">,
+): Promise<readonly FirstPiece[]> {
+  // The rest of each long log would hold one of its agent's few streams until its turn comes.
+  if (stream === undefined || (isOneOfMany && !follow)) return [];
+  const view = { tail, sinceMs, withStderr: other === "stderr", signal };
+  return await readFirstPieces(operator, outputPlace(idsOf(task), stream), view);
+}
+
+type Start = Pick<LogOptions, "first" | "marks">;
+
+async function startOf(
   context: CommandContext,
   wanted: Wanted,
-  { stream, isMerged, what, signal }: Reading & { readonly what: string },
-): Promise<readonly OutputMark[]> {
-  const { task, follow } = wanted;
+  { stream, isMerged, firstPiece, what, signal }: Reading & { readonly what: string },
+): Promise<Start> {
+  const { task, follow, tail } = wanted;
+  const place = outputPlace(idsOf(task), stream);
   const isAsked = needsTimes(wanted);
-  if (!isAsked && !isMerged) return [];
-  const marks = await abortable(
-    readMarks(context.operator, outputPlace(idsOf(task), stream)),
-    signal,
-  ).catch((error) => {
-    if (signal.aborted) return [];
+  const isDated = isAsked || isMerged;
+  if (follow && !isDated && tail === undefined) return {};
+  const read = async (): Promise<Start> => {
+    const first = await firstPiece();
+    return {
+      first,
+      marks: isDated ? (first?.marks ?? (await readMarks(context.operator, place))) : [],
+    };
+  };
+  const { first, marks = [] } = await abortable(read(), signal).catch((error): Start => {
+    if (signal.aborted) return {};
     // Following waits for a task that has no sandbox yet, and for an unreachable agent.
-    if (follow && SchedulerError.is(error, isAsked ? "NOT_FOUND" : undefined)) return [];
+    if (follow && SchedulerError.is(error, isAsked ? "NOT_FOUND" : undefined)) return {};
     throw error;
   });
   const startedMs = (task.statuses?.[0]?.timestamp ?? 0) * 1_000;
@@ -221,7 +247,7 @@ async function marksOf(
       context,
       `no timestamps were recorded for ${what}; its existing lines all show the time of the last write`,
     );
-  return marks;
+  return { first, marks };
 }
 
 /** Undefined: read the sandbox. */
