@@ -6,13 +6,13 @@
  * 2. A proxy failure becomes the error of the request.
  */
 
-import { readFileSync } from "node:fs";
 import { Agent as HttpAgent, request as httpRequest, type RequestOptions } from "node:http";
 import { type AgentOptions, Agent as HttpsAgent, request as httpsRequest } from "node:https";
 import { isIPv6 } from "node:net";
 import type { Duplex } from "node:stream";
-import { createSecureContext, rootCertificates, type SecureContext } from "node:tls";
+import type { SecureContext } from "node:tls";
 import { HttpProxyAgent } from "http-proxy-agent";
+import { trustedAuthorities } from "./authorities.ts";
 import { proxyFor, proxyShown } from "./proxy.ts";
 
 export interface OutwardOptions {
@@ -94,44 +94,6 @@ function failingAgent<T extends HttpAgent>(agent: T, why: string): T {
     return undefined;
   };
   return agent;
-}
-
-/** The CA bundles of Debian, Fedora, openSUSE and the BSDs. */
-const MACHINE_FILES = [
-  "/etc/ssl/certs/ca-certificates.crt",
-  "/etc/pki/tls/certs/ca-bundle.crt",
-  "/etc/ssl/ca-bundle.pem",
-  "/etc/ssl/cert.pem",
-];
-
-/** Trusts Node's public authorities, the host's, and `own` (PEM). Takes about 30 ms: cache it. */
-function trustedAuthorities(own: string | undefined): SecureContext {
-  // `ca` replaces Node's defaults, so list them again.
-  const known = [...rootCertificates, ...texts([process.env.NODE_EXTRA_CA_CERTS])];
-  const ca = own === undefined ? known : [...known, own];
-  // As in curl, the variable overrides the host's bundle.
-  const [machine = ""] = texts(
-    process.env.SSL_CERT_FILE ? [process.env.SSL_CERT_FILE] : MACHINE_FILES,
-  );
-  // As in curl, an issuing CA is trusted without its root.
-  const allowPartialTrustChain = true;
-  try {
-    return createSecureContext({ ca: [...ca, machine], allowPartialTrustChain });
-  } catch {
-    // A corrupt host bundle must not disable the other authorities.
-    return createSecureContext({ ca, allowPartialTrustChain });
-  }
-}
-
-/** The contents of the readable files. */
-function texts(paths: readonly (string | undefined)[]): readonly string[] {
-  return paths.flatMap((path) => {
-    try {
-      return path ? [readFileSync(path, "utf8")] : [];
-    } catch {
-      return [];
-    }
-  });
 }
 
 // `TunnelAgent` opens HTTPS connections through a proxy's CONNECT. Any failure, before or after the

@@ -30,7 +30,8 @@ export function sendPlain(
     const onAttempt = (sent: ClientRequest): void => {
       current = sent;
     };
-    sendRequest(url, { method, headers, body, agent, isRepeatable: method === "GET", onAttempt })
+    const options = { method, headers, body, agent, connectSignal: signal };
+    sendRequest(url, { ...options, isRepeatable: method === "GET", onAttempt })
       .then((answer) => {
         current = answer.once("close", release);
         resolve(responseOf(request, answer));

@@ -8,7 +8,12 @@ import {
 } from "node:http";
 import { Readable } from "node:stream";
 
-interface SendOptions extends RequestOptions {
+export interface ConnectOptions extends RequestOptions {
+  /** For the agent, from which Node withholds the option `signal`. */
+  readonly connectSignal?: AbortSignal;
+}
+
+interface SendOptions extends ConnectOptions {
   /** Must match the URL's protocol. It makes the connection, with TLS if needed. */
   readonly agent: Agent;
   readonly body?: string | Uint8Array | Readable | undefined;

@@ -25,26 +25,28 @@ const directAgent = new Agent({ keepAlive: true, timeout: IDLE_MS });
 
 /** `certificates`: PEM, trusted besides the public ones. */
 export function outwardTransport(certificates?: string): RequestMaker {
-  let loading: Promise<Outward> | undefined;
   // Loading TLS and the proxy's agent would delay every command for a local cluster.
-  const outward = (): Promise<Outward> => {
-    loading ??= import("./outward.ts").then(
-      (it) => new it.Outward({ certificates, keepAlive: true }),
-    );
-    return loading;
+  let outward: Promise<Outward> | undefined;
+  let https: Promise<Agent> | undefined;
+  const agentFor = async (url: URL): Promise<Agent> => {
+    if (proxyFor(url) !== undefined) {
+      outward ??= import("./outward.ts").then(
+        (it) => new it.Outward({ certificates, keepAlive: true }),
+      );
+      return (await outward).agentFor(url);
+    }
+    if (url.protocol !== "https:") return directAgent;
+    https ??= import("./direct-https.ts").then((it) => new it.DirectHttpsAgent(certificates));
+    return await https;
   };
   return {
     // The cast holds because only the SDK calls `newRequest`, and it uses no other members.
     newRequest: (url, init) =>
       (PlainRequest.from(url, init) as Request | undefined) ?? new Request(url, init),
     send: async (request: Request | PlainRequest, signal) => {
-      const url = new URL(request.url);
-      const isDirect = url.protocol !== "https:" && proxyFor(url) === undefined;
-      if (isDirect) {
-        if (!(request instanceof PlainRequest)) return await fetch(request, { signal });
-        addFetchDefaults(request);
-      }
-      const agent = isDirect ? directAgent : (await outward()).agentFor(url);
+      const agent = await agentFor(new URL(request.url));
+      if (request instanceof PlainRequest) addFetchDefaults(request);
+      else if (agent === directAgent) return await fetch(request, { signal });
       // Callers use only the members that `PlainResponse` has.
       return (await sendPlain(request, signal, agent)) as unknown as Response;
     },

@@ -1,9 +1,11 @@
+import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer as createHttpServer, type RequestListener, type Server } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
 import { type AddressInfo, createServer as createTcpServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { constants, createGzip } from "node:zlib";
 import {
   afterAll,
   afterEach,
@@ -314,4 +316,53 @@ test.each(["poll", "socket"])("the kernel probes the new TLS connection of a %s"
   const line = new RegExp(`:0*${port.toString(16)} 01 \\S+ (\\d+):`, "i");
   const timer = () => line.exec(readFileSync("/proc/net/tcp", "utf8"))?.[1];
   await expect.poll(timer, { timeout: 4_000 }).toBe("02");
+});
+
+test.each(["direct", "proxied"])("%s HTTPS asks for gzip, and streams still flow", async (how) => {
+  const { key, cert, ca } = makeAuthority(mkdtempSync(join(folder, "local-")), "localhost");
+  const gzip = createGzip({ flush: constants.Z_SYNC_FLUSH });
+  const server = createHttpsServer({ key, cert }, ({ headers }, response) => {
+    const asked = headers["accept-encoding"] ?? "";
+    gzip.pipe(response.writeHead(200, { "content-encoding": "gzip", asked }));
+    gzip.write("first");
+  });
+  if (how === "proxied") {
+    vi.stubEnv("HTTPS_PROXY", proxy.url);
+    server.setSecureContext(authority);
+  }
+  const url = `https://${how === "direct" ? "localhost" : HOST}:${await serve(server)}`;
+  const transport = outwardTransport(how === "direct" ? ca : authority.ca);
+  const request = transport.newRequest(url, { redirect: "manual" });
+  const { headers, body } = await transport.send(request, AbortSignal.timeout(30_000));
+  expect(headers.get("asked")).toBe("gzip");
+  const reader = body?.getReader();
+  const next = async () => new TextDecoder().decode((await reader?.read())?.value);
+  expect(await next()).toBe("first");
+  gzip.write("second");
+  expect(await next()).toBe("second");
+  await reader?.cancel();
+});
+
+test("a request that is aborted during its handshake closes the connection", async () => {
+  const abort = new AbortController();
+  const server = createTcpServer().listen(0, "127.0.0.1");
+  onTestFinished(() => void server.close());
+  await once(server, "listening");
+  const url = `https://localhost:${(server.address() as AddressInfo).port}`;
+  const sending = outwardTransport(authority.ca).send(new Request(url), abort.signal);
+  const [socket] = await once(server, "connection");
+  abort.abort(new Error("too slow"));
+  await expect(sending).rejects.toThrow("too slow");
+  await once(socket.resume(), "close");
+});
+
+test("a handshake that fails for another reason than trust is not repeated", async () => {
+  let connections = 0;
+  const server = createTcpServer((socket) => socket.resume().end(`not TLS ${++connections}`));
+  onTestFinished(() => void server.close());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const request = new Request(`https://localhost:${(server.address() as AddressInfo).port}`);
+  const sending = outwardTransport(authority.ca).send(request, AbortSignal.timeout(30_000));
+  await expect(sending).rejects.toThrow();
+  expect(connections).toBe(1);
 });
