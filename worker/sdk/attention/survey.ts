@@ -82,7 +82,17 @@ const METRIC_CHECKS = [
   libmesosConcerns,
 ];
 
-export async function survey(get: Get, clock: Clock = systemClock): Promise<Survey> {
+/** Shows which built-in frameworks may be read. */
+export function liveFrameworks(get: Get): Promise<ListPage<"frameworks">> {
+  return searchList(get, "frameworks", { state: ["live"], sort: "last_offer", limit: 300 });
+}
+
+/** `live`: for a caller whose own reads wait for the frameworks too. */
+export async function survey(
+  get: Get,
+  clock: Clock = systemClock,
+  live = liveFrameworks(get),
+): Promise<Survey> {
   const unchecked: string[] = [];
   let isDiskFull = false;
   const note = (what: string) => (error: Error) => {
@@ -93,7 +103,7 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
   const [tasks, agents, frameworks, roles, metrics, queue, faults = []] = await Promise.all([
     searchList(get, "tasks", { state: ["faulty"], sort: "-since", limit: 300, fields: FIELDS }),
     troubledAgents(get),
-    searchList(get, "frameworks", { state: ["live"], sort: "last_offer", limit: 300 }),
+    live,
     get("GET /roles", {}),
     get("GET /metrics/snapshot", METRICS).catch(note("history and webhooks")),
     surveyClaims(get).catch(note("the queue of claims")),
