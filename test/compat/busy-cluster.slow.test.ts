@@ -29,7 +29,11 @@ async function upgrade(folder: string, check: () => Promise<void>): Promise<void
   await cluster.startControlPlane();
   try {
     const answers: Record<string, object> = JSON.parse(
-      readFileSync(join(folder, "answers.json"), "utf8"),
+      // This warning has been reworded since.
+      readFileSync(join(folder, "answers.json"), "utf8").replaceAll(
+        "same role can",
+        "same team can",
+      ),
       (key, value) => (isExplanation(key, value) ? undefined : value),
     );
     for (const [path, answer] of Object.entries(answers))

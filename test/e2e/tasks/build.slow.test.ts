@@ -122,7 +122,7 @@ describe.skipIf(needs.missing || requirement("cgroups").missing)(needs.title("bu
     const own = await red.run({ build: { tags: ["red:1"] }, command });
     expect(own).toContain("only for red");
     const [image] = /rimrock.internal\S+[\da-f]{64}/.exec(own);
-    const denied = /does not store sha256:\w+ for the role 'blue'/;
+    const denied = /does not store sha256:\w+ for the team 'blue'/;
     expect(await blue.run({ image, command })).toMatch(denied);
 
     const { RootFS, Architecture } = await docker.call("GET", "/images/red:1/json");
