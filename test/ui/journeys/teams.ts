@@ -147,11 +147,11 @@ export const journeys: Journeys = {
     await fill("Limit per person", "mem=1GB");
     await fill("Priority", "3");
     await page.getByLabel("Lend the unused").check();
-    await page.getByLabel(/^Preemptible/).check();
+    await page.getByRole("checkbox", { name: /^Preemptible/ }).check();
     await page.getByRole("row", { name: /Preemptible no yes.*30 s/ }).waitFor();
-    await page.getByLabel(/^Preemptible/).uncheck();
+    await page.getByRole("checkbox", { name: /^Preemptible/ }).uncheck();
     await page.getByRole("row", { name: /^Preemptible/ }).waitFor({ state: "detached" });
-    await page.getByLabel(/^Preemptible/).check();
+    await page.getByRole("checkbox", { name: /^Preemptible/ }).check();
     await fill("Preemption notice", "1m");
     await page.getByRole("row", { name: /Preemptible no yes.*60 s/ }).waitFor();
     expect(await settings()).toBeUndefined();
