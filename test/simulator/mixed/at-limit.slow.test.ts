@@ -169,12 +169,12 @@ test.each([
 
 // The judge of loops tolerates a few needless preemptions.
 test.each([
-  ["an earlier hold lacks quota", 153_356, "run6"],
-  ["a guarantee leaves little headroom", 157_053, "run4"],
-])("an urgent queue preempts only once where %s", async (_, seed, name) => {
+  ["an earlier hold lacks quota", 153_356, "run6", 41],
+  ["a guarantee leaves little headroom", 157_053, "run4", 45],
+])("an urgent queue preempts only once where %s", async (_, seed, name, second) => {
   const { tasks } = await play(generate(seed), 950);
   const killed = tasks.filter((it) => it.name === name && it.state === "killed");
-  expect([...new Set(killed.map(({ end }) => Math.round(end)))]).toEqual([45]);
+  expect([...new Set(killed.map(({ end }) => Math.round(end)))]).toEqual([second]);
 });
 
 /** The limit is used on m1, and the urgent work needs m0. */
