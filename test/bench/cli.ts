@@ -1,6 +1,6 @@
 /** Whole commands against a local cluster, which mostly measures how fast the CLI starts. */
-import { readFileSync } from "node:fs";
 import { endEverything, rimrock, startCluster, succeed } from "../e2e/harness.ts";
+import { childrenCpuMs } from "./children-cpu.ts";
 import { type Benchmark, type Measured, PLAIN_NODE } from "./figure.ts";
 
 const ROUNDS = 10;
@@ -41,11 +41,3 @@ export const cli: Benchmark = {
     }
   },
 };
-
-/** Of the children that have exited: `cutime` and `cstime` in proc(5), in ticks of 10 ms. */
-function childrenCpuMs(): number {
-  const fields = readFileSync("/proc/self/stat", "utf8")
-    .replace(/^.*\) /s, "")
-    .split(" ");
-  return (Number(fields[13]) + Number(fields[14])) * 10;
-}

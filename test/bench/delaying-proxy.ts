@@ -3,9 +3,6 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** TCP and TLS 1.3 take one each. */
-const HANDSHAKE_ROUND_TRIPS = 2;
-
 export interface DelayingProxy {
   readonly url: string;
   /** May be changed while connections are open. */
@@ -16,7 +13,9 @@ export interface DelayingProxy {
 }
 
 export async function delayingProxy(target: string): Promise<DelayingProxy> {
-  const { hostname, port } = new URL(target);
+  const { protocol, hostname, port } = new URL(target);
+  // TCP and TLS 1.3 take one each. A real TLS handshake is delayed like any other data.
+  const handshakeRoundTrips = protocol === "https:" ? 1 : 2;
   const sockets = new Set<Socket>();
 
   /** Delivers in order, half a round trip after the later of `readyMs` and the arrival. */
@@ -40,13 +39,13 @@ export async function delayingProxy(target: string): Promise<DelayingProxy> {
   const server = createServer(settings, (client) => {
     proxy.openedMs.push(Date.now());
     const upstream = connect({ ...settings, host: hostname, port: Number(port) });
-    forward(client, upstream, performance.now() + HANDSHAKE_ROUND_TRIPS * proxy.roundTripMs);
+    forward(client, upstream, performance.now() + handshakeRoundTrips * proxy.roundTripMs);
     forward(upstream, client, 0);
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
   const proxy: DelayingProxy = {
     // A TCP server's address is never a path.
-    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    url: `${protocol}//127.0.0.1:${(server.address() as AddressInfo).port}`,
     roundTripMs: 0,
     openedMs: [],
     close: () => {

@@ -8,8 +8,9 @@ const args = ["gpu", "background-networking", "component-update", "sync", "quic"
   (feature) => `--disable-${feature}`,
 );
 
-export function launchBrowser(): Promise<Browser> {
-  return chromium.launch({ executablePath: join(ROOT, "test/ui/chromium.pl"), args });
+export function launchBrowser(flags: readonly string[] = []): Promise<Browser> {
+  const executablePath = join(ROOT, "test/ui/chromium.pl");
+  return chromium.launch({ executablePath, args: [...args, ...flags] });
 }
 
 export const DESKTOP = { width: 1280, height: 800 };

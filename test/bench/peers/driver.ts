@@ -14,13 +14,22 @@ export interface Driver {
   deploy(command: string, instances: number): Promise<void>;
   /** Kills the process that holds the state. Resolves when its successor returns the service. */
   crashServer(): Promise<void>;
+  /** The server's address, with plain HTTP. */
+  readonly url: string;
   controlPlanePids(): readonly number[];
   /** Each starts a command of the CLI. */
   readonly cli: {
     help(): TestProcess;
     listNodes(): TestProcess;
+    /** Trusts `caFile` as one more public authority, so that it loads those too. */
+    listNodesOverHttps(server: HttpsServer): TestProcess;
     detachedRun(command: string): TestProcess;
   };
+}
+
+export interface HttpsServer {
+  readonly url: string;
+  readonly caFile: string;
 }
 
 export const UPDATE_SHARE = 0.25;

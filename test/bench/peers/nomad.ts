@@ -2,10 +2,18 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { newFolder, startProcess, type TestProcess, textOf, until } from "../../e2e/harness.ts";
-import { type Driver, responds, TASK_MEMORY_MB, TASKS_MAX, UPDATE_SHARE } from "./driver.ts";
+import {
+  type Driver,
+  type HttpsServer,
+  responds,
+  TASK_MEMORY_MB,
+  TASKS_MAX,
+  UPDATE_SHARE,
+} from "./driver.ts";
 import { requireOnlyLoopback } from "./isolation.ts";
 
-const API = "http://127.0.0.1:4646/v1";
+const SERVER_URL = "http://127.0.0.1:4646";
+const API = `${SERVER_URL}/v1`;
 const TASK_MHZ = 100;
 
 const COMMON = `
@@ -66,18 +74,22 @@ interface Deployment {
 }
 
 export class NomadDriver implements Driver {
+  readonly url = SERVER_URL;
   readonly #executable: string;
   readonly #folder = newFolder();
   #server: TestProcess | undefined;
   #jobs = 0;
 
   readonly cli = {
-    help: (): TestProcess => this.#nomad("--help"),
-    listNodes: (): TestProcess => this.#nomad("node", "status"),
+    help: (): TestProcess => this.#nomad(["--help"]),
+    listNodes: (): TestProcess => this.#nomad(["node", "status"]),
+    // Go reads this file in addition to the host's directory of certificates.
+    listNodesOverHttps: ({ url, caFile }: HttpsServer): TestProcess =>
+      this.#nomad(["node", "status"], { NOMAD_ADDR: url, SSL_CERT_FILE: caFile }),
     detachedRun: (command: string): TestProcess => {
       const file = join(this.#folder, "job.json");
       writeFileSync(file, JSON.stringify(batchJob(`run-${this.#jobs++}`, command, 1)));
-      return this.#nomad("job", "run", "-detach", "-json", file);
+      return this.#nomad(["job", "run", "-detach", "-json", file]);
     },
   };
 
@@ -138,7 +150,7 @@ export class NomadDriver implements Driver {
   #agent(name: string, settings: string): TestProcess {
     const file = join(this.#folder, `${name}.hcl`);
     writeFileSync(file, `data_dir = "${join(this.#folder, name)}"${COMMON}${settings}\n`);
-    const agent = this.#nomad("agent", "-config", file);
+    const agent = this.#nomad(["agent", "-config", file]);
     void agent.ended.then((end) => {
       if (end !== "SIGKILL") throw new Error(`Nomad's ${name} exited:\n${textOf(agent)}`);
     });
@@ -146,9 +158,9 @@ export class NomadDriver implements Driver {
   }
 
   /** The only place that starts Nomad. */
-  #nomad(...args: readonly string[]): TestProcess {
+  #nomad(args: readonly string[], env: Readonly<Record<string, string>> = {}): TestProcess {
     requireOnlyLoopback();
-    return startProcess(this.#executable, args, { env: { CHECKPOINT_DISABLE: "1" } });
+    return startProcess(this.#executable, args, { env: { ...env, CHECKPOINT_DISABLE: "1" } });
   }
 }
 

@@ -1,17 +1,26 @@
-/** `rimrock start` with one agent that runs plain processes. */
+/** An installed `rimrock start`, with one agent that runs plain processes. */
 import { execFileSync } from "node:child_process";
 import { copyFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ProcessList } from "../../../agent/dev/data-folder.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
-import { newFolder, ROOT, says, startProcess, type TestProcess, until } from "../../e2e/harness.ts";
+import { newFolder, says, startProcess, type TestProcess, until } from "../../e2e/harness.ts";
 import { finished } from "../../frameworks/reach/balanced.ts";
-import { type Driver, responds, TASK_MEMORY_MB, TASKS_MAX, UPDATE_SHARE } from "./driver.ts";
+import {
+  type Driver,
+  type HttpsServer,
+  responds,
+  TASK_MEMORY_MB,
+  TASKS_MAX,
+  UPDATE_SHARE,
+} from "./driver.ts";
 
 const MASTER = "http://127.0.0.1:5050";
 const TASK = { cpus: 0.1, mem: TASK_MEMORY_MB };
 
 export class RimrockDriver implements Driver {
+  readonly url = MASTER;
+  readonly #executable: string;
   readonly #folder = newFolder();
   readonly #node = join(this.#folder, "node");
   readonly #data = join(this.#folder, "data");
@@ -20,12 +29,15 @@ export class RimrockDriver implements Driver {
   readonly #events = this.#operator.records.events({ after: "0", types: ["run"] });
 
   readonly cli = {
-    help: (): TestProcess => this.#rimrock("--help"),
-    listNodes: (): TestProcess => this.#rimrock("agent", "list"),
-    detachedRun: (command: string): TestProcess => this.#rimrock("run", "--detach", command),
+    help: (): TestProcess => this.#rimrock(["--help"]),
+    listNodes: (): TestProcess => this.#rimrock(["agent", "list"]),
+    listNodesOverHttps: ({ url, caFile }: HttpsServer): TestProcess =>
+      this.#rimrock(["agent", "list"], { RIMROCK_MASTER: url, NODE_EXTRA_CA_CERTS: caFile }),
+    detachedRun: (command: string): TestProcess => this.#rimrock(["run", "--detach", command]),
   };
 
-  constructor() {
+  constructor(executable: string) {
+    this.#executable = executable;
     // Sharing Node's pages with the benchmark's own processes would lower Rimrock's PSS.
     copyFileSync(process.execPath, this.#node);
     execFileSync("sync", [this.#node]);
@@ -33,7 +45,7 @@ export class RimrockDriver implements Driver {
 
   async start(): Promise<void> {
     const size = [`--cpus=${TASKS_MAX * TASK.cpus}`, `--mem=${TASKS_MAX * TASK.mem}`];
-    await says(this.#rimrock("start", `--data=${this.#data}`, "--agents=1", ...size), /runs at/);
+    await says(this.#rimrock(["start", `--data=${this.#data}`, "--agents=1", ...size]), /runs at/);
   }
 
   async run(command: string, copies: number): Promise<void> {
@@ -81,8 +93,8 @@ export class RimrockDriver implements Driver {
     return JSON.parse(readFileSync(join(this.#data, "processes.json"), "utf8"));
   }
 
-  #rimrock(...args: readonly string[]): TestProcess {
-    const env = { RIMROCK_AGENT_DOCKER_SOCKET: join(this.#folder, "no-docker.sock") };
-    return startProcess(this.#node, [join(ROOT, "agent/bin/rimrock.mjs"), ...args], { env });
+  #rimrock(args: readonly string[], more: Readonly<Record<string, string>> = {}): TestProcess {
+    const env = { ...more, RIMROCK_AGENT_DOCKER_SOCKET: join(this.#folder, "no-docker.sock") };
+    return startProcess(this.#node, [this.#executable, ...args], { env });
   }
 }

@@ -7,12 +7,17 @@ import {
   readProcess,
   TICKS_PER_SECOND,
 } from "../../../agent/containerizer/supervisor/process-table.ts";
-import { newFolder, succeed, until } from "../../e2e/harness.ts";
+import { newFolder, succeed, type TestProcess, until } from "../../e2e/harness.ts";
+import { makeAuthority } from "../../support/authority.ts";
+import { childrenCpuMs } from "../children-cpu.ts";
 import { median } from "../figure.ts";
+import { tlsFront } from "../tls-front.ts";
 import type { Driver } from "./driver.ts";
 import type { Round, Sizes } from "./rows.ts";
 
 const REPEATS = 5;
+/** The kernel counts CPU time in ticks of 10 ms. */
+const CPU_REPEATS = 20;
 const IDLE_MS = 5_000;
 /** Lets the work that follows a step end: status updates, and the exit of helper processes. */
 const SETTLE_MS = 1_000;
@@ -44,12 +49,26 @@ async function submissions(driver: Driver) {
   return { submitToResult, submitToProcess };
 }
 
-async function commands({ cli }: Driver) {
+async function commands({ cli, url }: Driver) {
   const cliHelp = await medianOf(() => timed(() => succeed(cli.help())));
-  const cliNodes = await medianOf(() => timed(() => succeed(cli.listNodes())));
+  const [cliNodes, cliNodesCpu] = await timeAndCpuOf(cli.listNodes);
+  const authority = makeAuthority(newFolder(), "localhost");
+  const front = await tlsFront(url, authority);
+  const server = { url: front.url, caFile: authority.caFile };
+  const [cliHttps, cliHttpsCpu] = await timeAndCpuOf(() => cli.listNodesOverHttps(server));
+  front.close();
   const [cliRun, cliToProcess] = await timeStarts((command) => succeed(cli.detachedRun(command)));
   await sleep(SETTLE_MS);
-  return { cliHelp, cliNodes, cliRun, cliToProcess };
+  return { cliHelp, cliNodes, cliNodesCpu, cliHttps, cliHttpsCpu, cliRun, cliToProcess };
+}
+
+/** The median time and the mean CPU time of a command. */
+async function timeAndCpuOf(start: () => TestProcess): Promise<[number, number]> {
+  // Fills the code cache.
+  await succeed(start());
+  const cpuBeforeMs = childrenCpuMs();
+  const tookMs = await medianOf(() => timed(() => succeed(start())), CPU_REPEATS);
+  return [tookMs, (childrenCpuMs() - cpuBeforeMs) / CPU_REPEATS];
 }
 
 /** The median times until `submit` resolves, and until its command runs. */
@@ -145,9 +164,12 @@ function pssMegabytes(pid: number): number {
   return Number(/^Pss:\s+(\d+) kB$/m.exec(rollup)?.[1] ?? 0) / 1024;
 }
 
-async function medianOf(sample: (repeat: number) => Promise<number>): Promise<number> {
+async function medianOf(
+  sample: (repeat: number) => Promise<number>,
+  repeats = REPEATS,
+): Promise<number> {
   const samples: number[] = [];
-  for (let repeat = 0; repeat < REPEATS; repeat++) samples.push(await sample(repeat));
+  for (let repeat = 0; repeat < repeats; repeat++) samples.push(await sample(repeat));
   return median(samples);
 }
 

@@ -27,6 +27,9 @@ export function rowsFor({ tasks, instances }: Sizes) {
     agentLoaded: [`memory of the agent, ${instances} instances`, "MB"],
     cliHelp: ["CLI: `--help`", "ms"],
     cliNodes: ["CLI: list of nodes", "ms"],
+    cliNodesCpu: ["CLI: list of nodes, CPU", "ms"],
+    cliHttps: ["CLI: list of nodes over HTTPS", "ms"],
+    cliHttpsCpu: ["CLI: list of nodes over HTTPS, CPU", "ms"],
     cliRun: ["CLI: detached run", "ms"],
     cliToProcess: ["CLI: detached run → process runs", "ms"],
   } as const satisfies Record<string, readonly [string, Figure["unit"]]>;
