@@ -62,6 +62,7 @@ class CheckedStore extends MemoryStore {
   }
 
   override save(changes: Writes["changes"], coldChanges: Writes["coldChanges"]): void {
+    for (const { after } of changes) freeze(after);
     this.#real.save(changes, coldChanges);
     super.save(changes, coldChanges);
   }
@@ -91,6 +92,12 @@ class CheckedStore extends MemoryStore {
 function agreed<T>(real: T, model: unknown): T {
   deepStrictEqual(real, model);
   return real;
+}
+
+/** The store reads a row again at a checkpoint, so a change in place must throw. */
+function freeze(value: unknown): void {
+  if (typeof value !== "object" || value === null || Object.isFrozen(value)) return;
+  if (!ArrayBuffer.isView(value)) for (const it of Object.values(Object.freeze(value))) freeze(it);
 }
 
 function bySeq(rows: Iterable<Row>): Row[] {

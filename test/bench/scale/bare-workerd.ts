@@ -31,6 +31,8 @@ export interface Workerd {
   read<T>(path: string): Promise<T>;
   /** Of the thread that runs JavaScript and SQLite, without the garbage collector's helpers. */
   threadCpuMs(): number;
+  /** What it has printed so far. */
+  output(): string;
   /** Sends SIGKILL, and starts another workerd on the same disk and ports. */
   killAndRestart(): Promise<void>;
 }
@@ -93,6 +95,7 @@ export async function startWorkerd(options: WorkerdOptions): Promise<Workerd> {
   return {
     url,
     read,
+    output: () => textOf(workerd),
     threadCpuMs: () =>
       cpuMsIn(readFileSync(`/proc/${workerd.pid}/task/${workerd.pid}/stat`, "latin1")),
     async killAndRestart() {

@@ -74,7 +74,7 @@ function logAgain(parts: Parts, { keeps }: Checkpoint, { table, number }: Write)
   if ((textHash(String(first)) + epoch) % bounds.dueEvery === 0) return undefined;
   const { writes, weight } = take(overlay.range(table, number, last), layout.page / 2);
   if (writes.length >= layout.changes || weight >= layout.page / 2) return undefined;
-  if (keeps === "DELETES" && writes.some(({ after }) => after !== undefined)) return undefined;
+  if (keeps === "DELETES" && writes.some(({ isDelete }) => !isDelete)) return undefined;
   for (const write of writes) commit.set(write);
   return { last, work: weight + bounds.portion / LOOKUPS_PER_PORTION };
 }
@@ -109,7 +109,7 @@ function take(waiting: Iterable<Write>, enough: number) {
   let weight = 0;
   for (const write of waiting) {
     writes.push(write);
-    weight += weightOf(write.after);
+    weight += write.weight;
     if (weight >= enough) return { writes, weight, cutAt: write.number };
   }
   return { writes, weight, cutAt: undefined };

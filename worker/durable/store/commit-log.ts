@@ -11,8 +11,8 @@ import { assert } from "../../std/assert.ts";
 import type { StoreBounds } from "./bounds.ts";
 import type { Cells, StoreTable } from "./cells.ts";
 import type { Checkpoint } from "./checkpoint.ts";
-import type { Overlay, Write } from "./overlay.ts";
-import { detached, type Pack, pack, unpack, weightOf } from "./pack.ts";
+import { type Overlay, Write } from "./overlay.ts";
+import { detached, type Pack, pack, unpack } from "./pack.ts";
 
 export interface Progress {
   readonly epoch: number;
@@ -61,12 +61,12 @@ export class CommitLog {
     const writes: Write[] = [];
     let weight = 0;
     for (const write of commit.tables().flatMap((table) => [...commit.of(table)])) {
-      if (weight > 0 && weight + weightOf(write.after) > bounds.logCell) {
+      if (weight > 0 && weight + write.weight > bounds.logCell) {
         this.#putWrites(writes.splice(0));
         weight = 0;
       }
       writes.push(write);
-      weight += weightOf(write.after);
+      weight += write.weight;
     }
     this.#putWrites(writes);
   }
@@ -78,6 +78,7 @@ export class CommitLog {
   #putWrites(writes: readonly Write[]): void {
     const keys = writes.map(({ table, number }) => [table, number] as const);
     this.#put({ head: { progress: this.progress, keys }, texts: writes.map(({ after }) => after) });
+    for (const write of writes) write.dropRowText();
   }
 
   #put(cell: Pack<Head>): void {
@@ -108,7 +109,7 @@ export class CommitLog {
       if (cleared !== undefined) overlay.dropTable(cleared);
       for (const [at, [table, number]] of keys.entries()) {
         const text = cell.texts[at];
-        overlay.set({ table, number, after: text && detached(text) });
+        overlay.set(new Write(table, number, text && detached(text)));
       }
     }
   }

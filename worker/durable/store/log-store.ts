@@ -18,6 +18,7 @@ import type { StoreBounds } from "./bounds.ts";
 import { type Cells, type Entry, HIGHEST, LOWEST, type StoreTable } from "./cells.ts";
 import { Entries } from "./entries.ts";
 import type { MasterStore } from "./master-store.ts";
+import { Write } from "./overlay.ts";
 import { detached } from "./pack.ts";
 import { pendingWrites } from "./pending-writes.ts";
 
@@ -54,7 +55,7 @@ export class LogStore {
     const entries = this.#entries;
     // Half a surrogate pair would come back from UTF-8 with another length, and break its pack.
     for (const { table, number, after, excerpt } of coldChanges)
-      entries.write({ table, number, after: after?.toWellFormed() }, excerpt);
+      entries.write(new Write(table, number, after?.toWellFormed()), excerpt);
     for (const change of changes) this.#changes.push(change);
     if (!this.#isGathering) this.#commit();
   }

@@ -1,13 +1,41 @@
 /** The latest write to each of some entries, in memory. */
 
+import type { Row } from "../../std/table.ts";
 import type { StoreTable } from "./cells.ts";
 import { weightOf } from "./pack.ts";
 
-export interface Write {
+export class Write {
   readonly table: StoreTable;
   readonly number: number;
+  readonly weight: number;
+  readonly #row: Row | undefined;
+  #text: string | undefined;
+
+  /** `value` is a text, a row, which must never change in place, or undefined to delete. */
+  constructor(table: StoreTable, number: number, value: string | Row | undefined) {
+    this.table = table;
+    this.number = number;
+    this.#row = typeof value === "object" ? value : undefined;
+    this.#text = typeof value === "object" ? JSON.stringify(value) : value;
+    this.weight = weightOf(this.#text);
+  }
+
   /** Undefined = deleted. */
-  readonly after: string | undefined;
+  get after(): string | undefined {
+    return this.#text ?? (this.#row && JSON.stringify(this.#row));
+  }
+
+  get isDelete(): boolean {
+    return (this.#text ?? this.#row) === undefined;
+  }
+
+  /**
+   * Except during an import, the master's table holds the row anyway. Its text would live until the
+   * next checkpoint, long enough to reach V8's old generation, which only a full collection frees.
+   */
+  dropRowText(): void {
+    if (this.#row) this.#text = undefined;
+  }
 }
 
 export class Overlay {
@@ -25,18 +53,18 @@ export class Overlay {
   }
 
   set(write: Write): void {
-    const { table, number, after } = write;
+    const { table, number, weight } = write;
     const writes = this.#tables.get(table) ?? new Map<number, Write>();
     const old = writes.get(number);
     if (old === undefined) this.#sorted.delete(table);
-    this.weight += weightOf(after) - (old ? weightOf(old.after) : 0);
+    this.weight += weight - (old?.weight ?? 0);
     this.#tables.set(table, writes.set(number, write));
   }
 
   /** Forgets a write that it holds. */
-  drop({ table, number, after }: Write): void {
+  drop({ table, number, weight }: Write): void {
     this.#tables.get(table)?.delete(number);
-    this.weight -= weightOf(after);
+    this.weight -= weight;
   }
 
   dropTable(table: StoreTable): void {

@@ -4,7 +4,7 @@
  */
 import { durable, type Rows, type TableName } from "../../core/state/rows.ts";
 import type { Change, Row } from "../../std/table.ts";
-import type { Write } from "./overlay.ts";
+import { Write } from "./overlay.ts";
 
 interface Span {
   readonly before: Row | undefined;
@@ -28,7 +28,7 @@ export function pendingWrites(changes: readonly Change[]): Write[] {
   const writes: Write[] = [];
   for (const [table, spans] of tables) {
     for (const [number, { before, after }] of spans)
-      if (before !== after) writes.push({ table, number, after: after && JSON.stringify(after) });
+      if (before !== after) writes.push(new Write(table, number, after));
   }
   return writes;
 }

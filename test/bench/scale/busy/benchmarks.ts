@@ -47,6 +47,13 @@ export const busyMaster: readonly Benchmark[] = kinds.flatMap((kind) => [
     },
   },
   {
+    name: `scale/busy/promoted/${kind}`,
+    comparable: true,
+    onlyByName: true,
+    measure: ({ root = ROOT, agents: [agents = 10_000] = [] }) =>
+      withCluster(root, kind, agents, (it) => promoted(it, kind, agents), ["--trace-gc-nvp"]),
+  },
+  {
     name: `scale/busy/limit/${kind}`,
     comparable: true,
     onlyByName: true,
@@ -64,6 +71,7 @@ async function withCluster<T>(
   kind: TaskKind,
   agents: number,
   use: (cluster: Cluster) => Promise<T>,
+  v8Flags: readonly string[] = [],
 ): Promise<T> {
   try {
     const script = await bundleWorker("busy/worker.mjs", root);
@@ -79,7 +87,7 @@ async function withCluster<T>(
     });
     const master = await startWorkerd({
       ...options(0, [`--inspector-addr=${inspector}`]),
-      v8Flags: ["--expose-gc", HEAP_FLAG],
+      v8Flags: ["--expose-gc", HEAP_FLAG, ...v8Flags],
     });
     const feeder = await startWorkerd(options(1));
     let before: Partial<Counts> = {};
@@ -148,6 +156,29 @@ async function cost(
       facts: { tasks_a_second: (1_000 * saturated.ended) / saturated.tookMs },
     },
   ];
+}
+
+/** What reaches V8's old generation decides how often a full collection stops the master. */
+async function promoted(
+  { master, step }: Cluster,
+  kind: TaskKind,
+  agents: number,
+): Promise<Measured[]> {
+  const run = (tasks: number) => step("run", (agents * 1_000) / TASK_RATE, tasks);
+  await run(Math.max(agents / 3, 3_000));
+  const [samples, facts] = [[] as number[], { full_collections: 0, us_a_task: 0 }];
+  while (samples.length < ROUNDS) {
+    const before = master.output().length;
+    const { ended, cpuMs } = await run(2_500);
+    const trace = master.output().slice(before);
+    const bytes = [...trace.matchAll(/\bpromoted"?[=:] ?(\d+)/g)].map(([, it]) => Number(it));
+    if (bytes.length === 0) throw new Error(`V8 reported no collection: ${trace.slice(0, 500)}`);
+    samples.push(bytes.reduce((sum, it) => sum + it) / ended / 1_000);
+    facts.full_collections += trace.match(/\bgc"?[=:] ?"?m[cs]\b/g)?.length ?? 0;
+    facts.us_a_task += (1_000 * cpuMs) / ended / ROUNDS;
+  }
+  const name = `bytes promoted a task, ${agents} busy agents, ${TASK_KINDS[kind]}`;
+  return [{ figure: { name, unit: "kB" }, samples, facts }];
 }
 
 /** Shortens the tasks until the probes are late, and then kills the master. */
