@@ -3,7 +3,7 @@
 import { claimSize } from "../../../worker/protocol/records/claims.ts";
 import { isDecimal } from "../../../worker/resources/amount.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
-import type { TeamChanges, TeamPlan } from "../../../worker/sdk/teams.ts";
+import type { Team, TeamChanges, TeamPlan } from "../../../worker/sdk/teams.ts";
 import {
   type TeamNumbers,
   teamAmountsText,
@@ -11,7 +11,7 @@ import {
   teamSettingRows,
 } from "../../../worker/sdk/views/team.ts";
 import { parseDurationMs } from "../../../worker/std/duration.ts";
-import { firstLine, teamLabel } from "../../../worker/std/first-line.ts";
+import { firstLine, RESERVING_ROLE } from "../../../worker/std/first-line.ts";
 import { formatAmounts } from "../../../worker/std/readable.ts";
 import { shellLine } from "../../../worker/std/shell-words.ts";
 import { confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
@@ -57,9 +57,12 @@ const list = defineList({
     return printListing(context, {
       items: teams,
       columns: {
-        TEAM: ({ name }) => teamLabel(name),
+        TEAM: ({ name }) => name,
         WEIGHT: ({ settings }) => String(settings.weight),
         ...teamNumberColumns,
+        ...(teams.some(({ name }) => name === RESERVING_ROLE) && {
+          NOTE: ({ name }: Team) => (name === RESERVING_ROLE ? "default for services" : ""),
+        }),
       },
       wide: {
         GUARANTEE: ({ settings }) => amountsText(settings.guarantee),

@@ -48,7 +48,7 @@ test("a service that names no team shows `marathon` only as the default's name",
       (await cluster.cli(line)).replace(/marathon \(default for services\)/g, ""),
       line,
     ).not.toMatch(INTERNAL);
-  expect(await cluster.cli("team list")).toContain("marathon (default for services)");
+  expect(await cluster.cli("team list")).toMatch(/^marathon .* default for services$/m);
   expect(await services.get("/db")).toMatchObject({ role: "marathon" });
 });
 
