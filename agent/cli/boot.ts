@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { crc32 } from "node:zlib";
 import { cacheFolder, compileCached } from "../dev/code-cache.ts";
-import { QUICK_WORDS } from "./quick-words.ts";
+import { QUICK_WORDS, type QuickWord } from "./quick-words.ts";
 
 const UNSETTLED_EXIT_CODE = 13;
 const words = process.argv.slice(2);
@@ -20,7 +20,8 @@ if (words.join() !== "--help" || !printStoredHelp()) void runCommand();
 async function runCommand(): Promise<void> {
   // A command exits with its own code. One that waits for nothing must fail, as an ES module does.
   process.exitCode = UNSETTLED_EXIT_CODE;
-  if (QUICK_WORDS.some((word) => word === words[0])) await runScript("quick");
+  const quickWord = QUICK_WORDS.find((word) => word === words[0]);
+  if (quickWord !== undefined) await runScript(`quick-${quickWord}`);
   if (words.includes("slurm")) await runScript("slurm");
   await runScript("main");
 }
@@ -35,7 +36,7 @@ function printStoredHelp(): boolean {
   }
 }
 
-async function runScript(name: "main" | "quick" | "slurm"): Promise<void> {
+async function runScript(name: "main" | `quick-${QuickWord}` | "slurm"): Promise<void> {
   const path = join(__dirname, `rimrock-${name}.js`);
   const { script, isCached, save } = compileCached(path, join(cacheFolder(path), cacheName(path)));
   if (!isCached) {

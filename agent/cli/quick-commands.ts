@@ -7,6 +7,7 @@ import { commandStart } from "./toolkit/command-line/parse.ts";
 
 export type Loader = () => Promise<readonly Command[]>;
 
+/** The build finds each word's module by its file name, which must be the word. */
 export const QUICK_LOADERS: ReadonlyMap<string, Loader> = new Map(
   Object.entries<Loader>({
     agent: async () => (await import("./commands/agent/agent.ts")).agentCommands,

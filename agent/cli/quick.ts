@@ -1,4 +1,4 @@
-/** The entry of a script with only the most common commands, which loads in a third of the time. */
+/** The entry of each common first word's small script, which loads in a third of the time. */
 
 import { runProcess } from "./process.ts";
 import { commandsFor, QUICK_LOADERS } from "./quick-commands.ts";

@@ -55,7 +55,6 @@ const COMMAND_SCRIPT = {
   footer: { js: "return module.exports; })" },
 };
 const MAIN_ENTRIES = { "rimrock-main": "agent/cli/main.ts" };
-const QUICK_ENTRIES = { "rimrock-quick": "agent/cli/quick.ts" };
 /** Every command reads and checks its whole script. Names stay, for stack traces. */
 const MINIFIED = { minifyWhitespace: true, minifySyntax: true, lineLimit: 200 };
 const SLURM_ENTRIES = { "rimrock-slurm": "agent/cli/slurm.ts" };
@@ -184,7 +183,7 @@ export async function bundleInto(folder, { withLibraries }) {
   const { bundleMiniflare } = await import("./bundle-miniflare.mjs");
   const { bundleUi } = await import("./bundle-ui.mjs");
   const { writeLicenses } = await import("./licenses.mjs");
-  const { LAZY_STRING_WIDTH, storeHelp } = await import("./quick-start.mjs");
+  const { LAZY_STRING_WIDTH, bundleQuickScripts, storeHelp } = await import("./quick-start.mjs");
   const { TEXT_LOADERS } = await import("./text-loaders.mjs");
   const common = {
     ...BUNDLE,
@@ -218,7 +217,7 @@ export async function bundleInto(folder, { withLibraries }) {
     bundleUi(build, { root: ROOT, folder: join(folder, "ui") }),
     build({ ...forNode, ...COMMONJS, entryPoints: COMMAND_ENTRIES }),
     build({ ...withoutSlurm, entryPoints: MAIN_ENTRIES }),
-    build({ ...withoutSlurm, ...MINIFIED, entryPoints: QUICK_ENTRIES }),
+    bundleQuickScripts(build, { ...withoutSlurm, ...MINIFIED }),
     build({ ...script, ...MINIFIED, entryPoints: SLURM_ENTRIES }),
     // An installed agent has no node_modules, and reads CDI specs in YAML.
     build({ ...forNode, entryPoints: NODE_ENTRIES, define, external: [] }),
@@ -232,11 +231,10 @@ export async function bundleInto(folder, { withLibraries }) {
   ]);
   // Otherwise esbuild's own process stays for as long as this one.
   await stop();
-  const command = inputsOf([boot, main, quick, slurm]);
+  const command = inputsOf([boot, main, ...quick, slurm]);
   const all = [...uiSources, ...command, ...inputsOf([agent, ...others])];
   writeLicenses(ROOT, folder, { all, agent: inputsOf([agent, launcher, gateway, step]) });
-  const entries = { ...MAIN_ENTRIES, ...QUICK_ENTRIES, ...SLURM_ENTRIES };
-  const scripts = Object.keys(entries).map((name) => `${name}.js`);
+  const scripts = readdirSync(folder).filter((name) => name.endsWith(".js"));
   for (const name of [...scripts, "rimrock-agent.mjs", "worker.mjs"])
     escapeNonAscii(join(folder, name));
   copyFileSync(join(ROOT, OPENAPI), join(folder, "openapi.json"));

@@ -5,6 +5,7 @@
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
+import { QUICK_WORDS } from "../../../agent/cli/quick-words.ts";
 import { bundleIntoCache } from "../../../agent/dev/bundle.mjs";
 import { endEverything, newFolder, rimrock, says, startProcess, succeed } from "../harness.ts";
 import { createClusterWithAgent } from "../shared-cluster.ts";
@@ -26,7 +27,7 @@ process.on("exit", () => {
   fs.writeFileSync(__filename + ".json", JSON.stringify({ ...counts, heavy, cpu: user + system }));
 });`;
 
-/** `cpuMax` is a multiple of `node -e 0`. The commands cover each of the CLI's three scripts. */
+/** `cpuMax` is a multiple of `node -e 0`. The commands cover the CLI's three kinds of script. */
 const COMMANDS = [
   { line: "--help", cpuMax: 2, counts: { requests: 0, intl: 0, heavy: [] } },
   { line: "agent list", cpuMax: 3.5, counts: { requests: 1, intl: 0, heavy: [] } },
@@ -74,6 +75,10 @@ test("a local cluster starts without Node's `fetch`, so its command has a code c
   const { heavy } = JSON.parse(readFileSync(`${counter}.json`, "utf8"));
   expect(heavy.join()).not.toContain("undici");
   expect(readdirSync(join(bundles, "code"))).toContainEqual(expect.stringMatching(/^start-/));
+});
+
+test.each(QUICK_WORDS)("the script for `rimrock %s` has its commands", async (word) => {
+  await succeed(rimrock([word, "--help"]));
 });
 
 test("the stored help is the one that the commands give", async () => {
