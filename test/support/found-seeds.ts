@@ -305,6 +305,8 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     },
     { seed: 216267, bug: "a client's first claim could not pass a later one that had passed it" },
     { seed: 216568, bug: "a CPU loan counted as room that another team's guarantee needed" },
+    { seed: 218468, bug: "a plan counted another team's idle reservation as free" },
+    { seed: 218537, bug: "a right to reclaim and a colleague's holds ended each other in a loop" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },

@@ -134,7 +134,8 @@ export function queueOf(state: MasterState, preemptor?: string): readonly ClaimR
     const siblings = others.filter((it) => isRivalSibling(state, it, claim));
     const promised = siblings.map((it) => wanted.get(it) ?? {}).reduce(addQuantities, {});
     const urgent = siblings.filter((it) => outranks(state, it.role, claim.role));
-    const reclaim = reclaimingOf(state, claim);
+    // The right puts colleagues ahead too. If their holds then ended it, they would lose them again.
+    const reclaim = reclaimingOf(state, claim, { ignoresHolds: true });
     const waits = reclaim && !owed.includes(claim) && isOfLeader(claim);
     // Once another team's victims have ended, only a right against its siblings may be left.
     const reclaimsAt = Math.min(
@@ -453,8 +454,12 @@ function replacesSibling(
 }
 
 /** Set if the claim's role may take back its fair share, and the whole claim fits into that. */
-export function reclaimingOf(state: MasterState, claim: ClaimRow): Reclaim | undefined {
-  const reclaim = reclaimOf(state, claim);
+export function reclaimingOf(
+  state: MasterState,
+  claim: ClaimRow,
+  terms?: { readonly ignoresHolds: true },
+): Reclaim | undefined {
+  const reclaim = reclaimOf(state, claim, terms);
   if (reclaim === undefined) return undefined;
   const count = claim.count - (state.tables.plan.get(keyOf.claim(claim))?.served ?? 0);
   return count <= reclaim.instances ? reclaim : undefined;

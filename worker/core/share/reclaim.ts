@@ -23,7 +23,10 @@ import { claimKey } from "../state/tables.ts";
 import { type Branch, FairShares, feasibleClaims, partsOf } from "./fair-shares.ts";
 
 type Claiming = Pick<ClaimRow, "role" | "resources" | "together" | "count" | "reclaims"> &
-  Partial<Pick<ClaimRow, "frameworkId" | "id">>;
+  Partial<Pick<ClaimRow, "frameworkId" | "id">> & {
+    /** What colleagues have collected does not count against the claim (`collectedBeside`). */
+    readonly ignoresHolds?: true;
+  };
 
 export interface Bounds {
   readonly excess: Map<string, Quantities>;
@@ -73,10 +76,14 @@ function isInput({ table, before, after }: Change): boolean {
 }
 
 /** Undefined unless the claim's role has been below its fair share for as long as it must wait. */
-export function reclaimOf(state: MasterState, claim: Claiming): Reclaim | undefined {
+export function reclaimOf(
+  state: MasterState,
+  claim: Claiming,
+  terms?: Pick<Claiming, "ignoresHolds">,
+): Reclaim | undefined {
   const { belowDue } = state.tables;
   return claim.reclaims || (belowDue.size > 0 && belowDue.get(claim.role)?.isReclaiming)
-    ? gapOf(state, claim)
+    ? gapOf(state, terms ? { ...claim, ...terms } : claim)
     : undefined;
 }
 
@@ -148,8 +155,9 @@ export class Reclaim {
     const { [GPU_SHARE]: _, ...size } = countedSizeOf(state, claim);
     this.#size = size;
     this.#kinds = wantsGpus(claim) ? ["gpus"] : Object.keys(size);
-    const { frameworkId, id } = claim;
-    const collected = frameworkId && id ? collectedBeside(state, claimKey(frameworkId, id)) : {};
+    const { frameworkId, id, ignoresHolds } = claim;
+    const collected =
+      frameworkId && id && !ignoresHolds ? collectedBeside(state, claimKey(frameworkId, id)) : {};
     const gaps = this.#levelsOf(this.#own).flatMap((branches) =>
       this.#kinds.map(
         (kind) =>
