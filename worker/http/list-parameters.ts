@@ -111,6 +111,7 @@ const forms: { readonly [K in ListKind]: ListForm<K> } = {
       "features",
       "holds",
       "yielding",
+      "idle_reserved",
       "every_agent",
       "lacks",
       "networks",

@@ -17,6 +17,24 @@ test("every framework looks beyond the hundred emptiest agents before it says th
   expect(await fitsIn("none")).toEqual(Array(3).fill("All 101 agents are excluded"));
 });
 
+test("a plan does not count another team's idle reservation as free", async () => {
+  const { cluster, deploy, operator } = await openShell({
+    agents: [{ resources: "cpus:1;cpus(shop):3;mem:4096;ports:[31000-31009]" }],
+  });
+  await deploy(app("web", { role: "shop" }));
+  await cluster.advance(5_000);
+  const startsOf = async (role: string, cpus: number) =>
+    (await operator.runs.plan({ command: "true", role, cpus })).starts;
+  // The service uses a part of the reservation, which must not be subtracted twice.
+  expect([await startsOf("ml", 1), await startsOf("shop/batch", 3)]).toEqual(["NOW", "NOW"]);
+  await deploy(app("other", { role: "ml" }));
+  await cluster.advance(5_000);
+  expect([await startsOf("ml", 1), await startsOf("shop", 2)]).toEqual(["LATER", "NOW"]);
+  const large = app("large", { role: "ml" });
+  const { text } = await cluster.request("POST", "/services?plan=true", large);
+  expect(text).toMatch(/Insufficient CPU/);
+});
+
 test("a list asks the master about five sizes, and equal sizes share a question", async () => {
   const { cluster, operator, deploy } = await openShell();
   const sizes = [11, 12, 13, 14, 15, 16, 11];

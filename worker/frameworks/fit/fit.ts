@@ -28,6 +28,7 @@ import {
   type Machine,
   minus,
   plus,
+  reservedAgainst,
   type Survey,
   surveyMachines,
   times,
@@ -60,6 +61,16 @@ interface Among extends Kind {
   readonly peers?: readonly Site[];
 }
 
+interface ActiveAgent {
+  readonly machine: Machine;
+  free: Amounts;
+}
+
+/** The agent with what is free for work of this role, and with `more`. */
+function roomFor({ role }: Needs, { machine, free }: ActiveAgent, more?: Amounts): KnownAgent {
+  return withRoom(machine, plus(minus(free, reservedAgainst(machine, role)), more));
+}
+
 /** The agents and quotas at one moment. `allocate` lets several definitions compete for them. */
 export class FitCheck {
   readonly survey: Survey;
@@ -70,7 +81,7 @@ export class FitCheck {
   readonly #homeRegion: string | undefined;
   readonly #empty: readonly KnownAgent[];
   /** By the id of each active agent. */
-  readonly #active = new Map<string, { readonly machine: Machine; free: Amounts }>();
+  readonly #active = new Map<string, ActiveAgent>();
   /** The agents that are left out of those because of maintenance, and why. */
   readonly #closed = new Map<Machine, string>();
 
@@ -168,13 +179,13 @@ export class FitCheck {
       now.sentence === undefined ? [] : this.fleetRoom.startable({ needs, instances, ...among });
     if (more.length === 0) return now;
     const { excluded, ...wish } = among;
-    const agents = [...this.#free(), ...more].filter(({ id }) => !excluded?.has(id?.value));
+    const agents = [...this.#free(needs), ...more].filter(({ id }) => !excluded?.has(id?.value));
     const later = this.#capacity(agents, { needs, instances, ...wish });
     return later.sentence === undefined ? later : now;
   }
 
-  #free(): readonly KnownAgent[] {
-    return Array.from(this.#active.values(), (it) => withRoom(it.machine, it.free));
+  #free(needs: Needs): readonly KnownAgent[] {
+    return Array.from(this.#active.values(), (it) => roomFor(needs, it));
   }
 
   /** Where the instances would start now. */
@@ -183,7 +194,7 @@ export class FitCheck {
       const list = this.fleetRoom.fleets.length > 0 ? "fleet" : "agent";
       return { sites: [], sentence: `No agent is accepting tasks now. See: rimrock ${list} list` };
     }
-    const free = this.#free().filter(({ id }) => !excluded?.has(id?.value));
+    const free = this.#free(needs).filter(({ id }) => !excluded?.has(id?.value));
     return this.#capacity(free, { needs, instances, ...wish });
   }
 
@@ -200,9 +211,11 @@ export class FitCheck {
     { excluded, loans }: Among & { readonly loans: ReadonlyMap<string, readonly number[]> },
   ): boolean {
     const usable = [...this.#active.values()].filter(({ machine }) => !excluded?.has(machine.id));
-    const agents = usable.map(({ machine, free }) => {
-      const largest = (loans.get(machine.id) ?? []).toSorted((a, b) => b - a).slice(0, instances);
-      return withRoom(machine, plus(free, { cpus: largest.reduce((a, b) => a + b, 0) }));
+    const agents = usable.map((agent) => {
+      const largest = (loans.get(agent.machine.id) ?? [])
+        .toSorted((a, b) => b - a)
+        .slice(0, instances);
+      return roomFor(needs, agent, { cpus: largest.reduce((a, b) => a + b, 0) });
     });
     return loans.size > 0 && this.#capacity(agents, { needs, instances }).sentence === undefined;
   }
@@ -212,7 +225,7 @@ export class FitCheck {
     return [...loans].every(([id, amounts]) => {
       const agent = this.#active.get(id);
       if (agent === undefined) return true;
-      const room = withRoom(agent.machine, plus(agent.free, { cpus: Math.max(...amounts) }));
+      const room = roomFor(needs, agent, { cpus: Math.max(...amounts) });
       return this.#capacity([room], { needs, instances: 1 }).sites.length > 0;
     });
   }
@@ -225,7 +238,7 @@ export class FitCheck {
   /** Whether one instance would fit now on that agent, or else on any. */
   hasRoom(needs: Needs, agentId?: string): boolean {
     const agents = agentId ? [this.#active.get(agentId) ?? []].flat() : [...this.#active.values()];
-    const free = agents.map((it) => withRoom(it.machine, it.free));
+    const free = agents.map((it) => roomFor(needs, it));
     return this.#capacity(free, { needs, instances: 1 }).sites.length > 0;
   }
 
@@ -236,8 +249,7 @@ export class FitCheck {
     if (regions.length <= 1 || needs.placement === "spread") return undefined;
     const fits = (agents: readonly KnownAgent[]): boolean =>
       this.#capacity(agents, { needs, instances }).sentence === undefined;
-    const fitsNow = (some: typeof machines) =>
-      fits(some.map((it) => withRoom(it.machine, it.free)));
+    const fitsNow = (some: typeof machines) => fits(some.map((it) => roomFor(needs, it)));
     const fitsEmpty = (some: typeof machines) => fits(some.map((it) => emptied(it.machine)));
     if (regions.some(fitsNow) || !fitsNow(machines) || !regions.some(fitsEmpty)) return undefined;
     return "A gang runs in one region if it can, and no region has room for all members now. To use several regions, set 'placement: spread' (--spread).";

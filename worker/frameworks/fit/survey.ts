@@ -7,6 +7,7 @@ import type { Amounts } from "../../protocol/records/records.ts";
 import type { RoleDocument } from "../../protocol/records/roles.ts";
 import type { WhyAnswer } from "../../protocol/rimrock/operator.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
+import { mayUse } from "../../resources/roles.ts";
 import { SchedulerError } from "../../sdk/error.ts";
 import type { Operator } from "../../sdk/operator.ts";
 import type { KnownAgent } from "../../sdk/placement/capacity.ts";
@@ -31,6 +32,7 @@ const FIELDS = [
   "maintenance",
   "holds",
   "yielding",
+  "idle_reserved",
 ] as const;
 /** Only GET_AGENTS has ports and kinds of disks, and it cannot be paged. */
 const DETAILED_MAX = 1_000;
@@ -131,6 +133,17 @@ export function keptOn(
 /** What new work can have without waiting for other work. */
 export function freeOn(machine: Pick<Machine, "total" | "allocated" | "holds">): Amounts {
   return minus(minus(machine.total, machine.allocated), keptOn(machine));
+}
+
+/** The part of `freeOn` that is reserved for roles other than this one and its ancestors. */
+export function reservedAgainst(
+  { idle_reserved = {} }: Pick<Machine, "idle_reserved">,
+  role: string,
+): Amounts {
+  return Object.entries(idle_reserved).reduce<Amounts>(
+    (sum, [to, idle]) => (mayUse(role, to) ? sum : plus(sum, idle)),
+    {},
+  );
 }
 
 export function plus(a: Amounts, b: Amounts = {}): Amounts {

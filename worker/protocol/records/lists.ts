@@ -41,6 +41,8 @@ export interface ListedAgent
   readonly holds?: readonly AgentHold[] | undefined;
   /** The part of `allocated` that yields to claims, because its tasks asked for spare CPUs. */
   readonly yielding?: Amounts | undefined;
+  /** By role, the part of `reserved` that is neither allocated nor kept. Absent without any. */
+  readonly idle_reserved?: Readonly<Record<string, Amounts>> | undefined;
   /** What `everyAgent` services need of it, including hidden ones. Only if `fields` names it. */
   readonly every_agent?: Amounts | undefined;
   /** What it cannot run. Absent if it is gone. */

@@ -15,7 +15,7 @@ import { isSpareWork } from "../../../core/state/spare-rows.ts";
 import type { MasterState } from "../../../core/state/state.ts";
 import type { ListedAgent, ListFilter } from "../../../protocol/records/lists.ts";
 import { type AgentState, type Amounts, timeOf } from "../../../protocol/records/records.ts";
-import { reservedRoles } from "../../../resources/algebra.ts";
+import { reservedRoles, reservedTo } from "../../../resources/algebra.ts";
 import { quantityOf } from "../../../resources/quantities.ts";
 import { mayUse } from "../../../resources/roles.ts";
 import { shownQuantities, withoutSpare } from "../../../resources/spare.ts";
@@ -86,6 +86,7 @@ export function* searchAgents(
           free: freeOf(entry, sees),
           holds: claims.holdsOn(entry.id),
           yielding: state.index.spareKeys.size > 0 ? yieldingOf(entry, sees) : undefined,
+          idle_reserved: idleReservedOf(state, entry),
           every_agent: entry.row && needsOn?.(entry.row),
           lacks: entry.row && lacksIn(state.tables, entry.row),
           rimrock_version: entry.row && (entry.row.rimrockVersion ?? "0.1.0"),
@@ -169,6 +170,23 @@ function yieldingOf({ held }: AgentEntry, sees: Sight | undefined): Amounts | un
   const spare = held.allocated.filter(isSpareWork);
   const ordinary = spare.map((it) => ({ ...it, resources: withoutSpare(it.resources) }));
   return spare.length > 0 ? tallyOf(ordinary, sees).amounts() : undefined;
+}
+
+function idleReservedOf(
+  { index }: MasterState,
+  { id, row, held }: AgentEntry,
+): ListedAgent["idle_reserved"] {
+  const roles = reservedRoles(row?.total ?? []);
+  if (row === undefined || roles.length === 0) return undefined;
+  const taken = [...held.allocated, ...index.keptOfAgent(id)].flatMap((it) => it.resources);
+  const idleOf = (role: string): Amounts => {
+    const used = shownQuantities(reservedTo(taken, role));
+    const idle = Object.entries(shownQuantities(reservedTo(row.total, role))).map(
+      ([name, total]) => [name, Math.max(total - quantityOf(used, name), 0) / 1_000],
+    );
+    return Object.fromEntries(idle);
+  };
+  return Object.fromEntries(roles.map((role) => [role, idleOf(role)]));
 }
 
 const groups: Omit<AgentList["groups"], "held"> = {

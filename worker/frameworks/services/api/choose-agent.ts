@@ -7,7 +7,7 @@ import type { Volume } from "../../../protocol/services/volumes.ts";
 import { admits } from "../../../sdk/placement/constraints.ts";
 import { totalScalars } from "../../../sdk/placement/needs.ts";
 import { fieldOf } from "../../../sdk/placement/site.ts";
-import { freeOn, plus } from "../../fit/survey.ts";
+import { freeOn, minus, plus, reservedAgainst } from "../../fit/survey.ts";
 import { refuse } from "../../route.ts";
 import { jointNeeds } from "../core/facts/home.ts";
 import type { Definition } from "../core/rows.ts";
@@ -41,7 +41,7 @@ export async function chooseAgent(
   const spec = isResident(service.spec) ? withInstances(service.spec, 1) : service.spec;
   const needs = jointNeeds({ ...service, spec }, others);
   const free = (agent: ListedAgent, name: string): number =>
-    plus(freeOn(agent), agent.yielding)[name] ?? 0;
+    minus(plus(freeOn(agent), agent.yielding), reservedAgainst(agent, needs.role))[name] ?? 0;
   const hasRoom = (agent: ListedAgent): boolean =>
     [...totalScalars(needs)].every(([name, amount]) => free(agent, name) - amount > -0.001);
   const suits = (agent: ListedAgent): boolean =>

@@ -11,7 +11,7 @@ import { mayUse } from "../../../resources/roles.ts";
 import { resourceNoun } from "../../../sdk/placement/failure-text.ts";
 import { formatAmount } from "../../../std/readable.ts";
 import type { FitCheck } from "../../fit/fit.ts";
-import { freeOn, type Machine, minus, plus } from "../../fit/survey.ts";
+import { freeOn, type Machine, minus, plus, reservedAgainst } from "../../fit/survey.ts";
 import { definitionOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import { instancesWithData } from "../core/volumes/own.ts";
@@ -48,15 +48,14 @@ function reservedBy(spec: RunSpec): Amounts {
   return { ...sizes, disk };
 }
 
-/** An upper bound: the lists do not say how much of each reservation is in use. */
+/** An upper bound: the role's own reservations may be those of other services. */
 function roomOn(machine: Machine, role: string): Amounts {
   const { total, reserved, yielding } = machine;
   const others = Object.entries(reserved).flatMap(([to, it]) => (mayUse(role, to) ? [] : [it]));
   const usable = others.reduce(minus, total);
   return Object.fromEntries(
-    Object.entries(plus(freeOn(machine), yielding)).map(([name, it]) => [
-      name,
-      Math.min(it, usable[name] ?? 0),
-    ]),
+    Object.entries(minus(plus(freeOn(machine), yielding), reservedAgainst(machine, role))).map(
+      ([name, it]) => [name, Math.min(it, usable[name] ?? 0)],
+    ),
   );
 }
