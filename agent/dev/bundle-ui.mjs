@@ -49,6 +49,8 @@ export async function bundleUi(build, { root, folder }) {
     '<link rel="license" href="/ui/assets/licenses.txt">',
     `<link rel="stylesheet" href="${urlOf(cssBundle)}">`,
     `<script type="module" src="${urlOf(outputOf(MAIN))}"></script>`,
+    // The page would ask for it only after its scripts have run, which costs a round trip.
+    `<link rel="prefetch" href=${define.STREAM_WORKER}>`,
     ...[...needed].slice(1).map((path) => `<link rel="modulepreload" href="${urlOf(path)}">`),
   ];
   writeFileSync(

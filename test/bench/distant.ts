@@ -48,8 +48,8 @@ const figures = {
   wholeLog: trips("rimrock logs, whole command", 5),
   exec: trips("rimrock exec → first output", 5),
   deploy: trips("rimrock service deploy --wait, whole command", 6),
-  findings: trips("the UI's overview → its findings", 8),
-  overview: trips("the UI's overview, whole page", 9),
+  findings: trips("the UI's overview → its findings", 7),
+  overview: trips("the UI's overview, whole page", 8),
 };
 type Step = keyof typeof figures;
 type PageStep = "findings" | "overview";
