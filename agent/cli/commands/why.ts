@@ -197,7 +197,7 @@ const whyTask = defineCommand({
 
 With resources, such as "cpus:2;mem:512" (memory and disk in MB), shows which agents have room
 for a task of that size, and why the others do not. Only this form takes the flags below.
-Without --role, it counts only unreserved resources. Without --framework, it assumes a new
+Without --team, it counts only unreserved resources. Without --framework, it assumes a new
 framework (scheduler) that supports every feature.`,
   flags: {
     role: {
@@ -216,7 +216,7 @@ framework (scheduler) that supports every feature.`,
   examples: [
     "rimrock why task web",
     'rimrock why task "cpus:2;mem:512"',
-    'rimrock why task "cpus:2;mem:512" --role batch',
+    'rimrock why task "cpus:2;mem:512" --team batch',
   ],
   run: async ({ role, framework, agent }, context) => {
     const word = oneOperand(context, 'specify one task, or resources such as "cpus:2;mem:512"');
