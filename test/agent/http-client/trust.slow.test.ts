@@ -27,7 +27,8 @@ sign() {
 sign issuing root basicConstraints=critical,CA:true 2
 sign localhost issuing subjectAltName=DNS:localhost 2
 sign elsewhere issuing subjectAltName=DNS:elsewhere.test 2
-sign expired issuing subjectAltName=DNS:localhost -1
+# Newer versions of openssl reject a negative lifetime.
+sign expired issuing subjectAltName=DNS:localhost 0; sleep 1
 mkdir hashed; cp root.pem hashed/$(openssl x509 -hash -noout -in root.pem).0
 printf -- '-----BEGIN CERTIFICATE-----\\nbroken\\n' >corrupt.pem`;
 
