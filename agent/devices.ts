@@ -9,7 +9,7 @@ import {
   GPU_MODEL_ATTRIBUTE,
   GPU_SHARE,
   GPU_SHARED_ATTRIBUTE,
-} from "../worker/protocol/gpu-attributes.ts";
+} from "../worker/protocol/agents/gpu-attributes.ts";
 import { DISK_PRESSURE_ATTRIBUTE } from "../worker/protocol/records/agent-state.ts";
 import {
   faultAttributes,
@@ -21,13 +21,13 @@ import type * as mesos from "../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../worker/std/result.ts";
 import { DevicePool } from "./containerizer/devices/pool.ts";
 import { AMD_KIND, gpuId } from "./containerizer/devices/spec.ts";
-import { ignoreErrors, readIfReadable, replacePrivate } from "./containerizer/host/files.ts";
 import type { Log } from "./host/log.ts";
-import type { WorkDirectory } from "./host/work-directory.ts";
+import type { WorkDirectory } from "./host/stored/work-directory.ts";
 import { awaitCdiRefresh } from "./machine-resources/cdi-refresh.ts";
 import { GpuMonitor } from "./machine-resources/gpu-monitor.ts";
 import { NvidiaSmi } from "./machine-resources/nvidia-smi.ts";
 import type { Config } from "./options/config.ts";
+import { ignoreErrors, readIfReadable, replacePrivate } from "./system/files.ts";
 
 const POLL_MS = 10_000;
 const FAILURES_LENGTH_MAX = 2_000;

@@ -26,12 +26,9 @@ import { Gateway } from "./gateway/gateway.ts";
 import { openRouter } from "./gateway/router.ts";
 import { AgentRunner } from "./host/agent-runner.ts";
 import { whyResticIsTooOld } from "./host/backups/restic-program.ts";
-import { Checkpoint, describeCheckpointError } from "./host/checkpoint.ts";
 import { ContainerInputs } from "./host/containers/container-input.ts";
-import { ExecutorStreams } from "./host/executor-streams.ts";
-import { History } from "./host/history.ts";
+import { ExecutorStreams } from "./host/executors/executor-streams.ts";
 import type { LeaveReason } from "./host/host.ts";
-import { closeInheritedDescriptors } from "./host/inherited-descriptors.ts";
 import { ClockWatch } from "./host/link/clock-watch.ts";
 import { createDialer, socketRuntime } from "./host/link/dialer.ts";
 import { pollTransport } from "./host/link/poll.ts";
@@ -41,20 +38,22 @@ import type { TokenPoster } from "./host/link/token-poster.ts";
 import { type PassTransfer, transfersThrough } from "./host/link/transfers.ts";
 import { stderrLog } from "./host/log.ts";
 import { LogFile } from "./host/log-file.ts";
-import { claimWorkDirectory, thisMachine } from "./host/machine-identity.ts";
 import { reportToGuard } from "./host/on-trial.ts";
 import type { OutputUploader } from "./host/output/uploader.ts";
 import type { Transport } from "./host/ports.ts";
-import { settledAddress } from "./host/previous-address.ts";
-import { reconfigure } from "./host/reconfiguration.ts";
-import { keepStartReserve } from "./host/reserve-space.ts";
 import { exit, handleSignals, shutDownRunning } from "./host/shutdown.ts";
 import { SteadyClock } from "./host/steady-clock.ts";
+import { Checkpoint, describeCheckpointError } from "./host/stored/checkpoint.ts";
+import { History } from "./host/stored/history.ts";
+import { claimWorkDirectory, thisMachine } from "./host/stored/machine-identity.ts";
+import { settledAddress } from "./host/stored/previous-address.ts";
+import { reconfigure } from "./host/stored/reconfiguration.ts";
+import { keepStartReserve } from "./host/stored/reserve-space.ts";
 import {
   describeWorkDirectoryError,
   takeWorkDirectory,
   untilWritable,
-} from "./host/work-directory.ts";
+} from "./host/stored/work-directory.ts";
 import { HEADERS_VARIABLE } from "./http-client/headers.ts";
 import { Outward } from "./http-client/outward.ts";
 import { waitForFarHosts } from "./http-client/proxy.ts";
@@ -87,6 +86,7 @@ import {
   withFoundDocker,
   workingIsolators,
 } from "./setup.ts";
+import { closeInheritedDescriptors } from "./system/inherited-descriptors.ts";
 import { CHECK_ARGUMENT, makeOneCheck } from "./task-checks/network.ts";
 import { upgradeContext } from "./upgrade/context.ts";
 import { resumeUpgrade, type UpgradeContext } from "./upgrade/trial.ts";

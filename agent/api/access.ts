@@ -17,10 +17,10 @@ import type { Identity } from "../../worker/api/identity.ts";
 import { checkPermission, may, type Permission } from "../../worker/api/permission.ts";
 import type { Checked } from "../../worker/api/request.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { errnoOf } from "../containerizer/host/files.ts";
+import { pageHost } from "../host/http/page-host.ts";
 import { logFileName } from "../host/log-file.ts";
-import { pageHost } from "../host/page-host.ts";
-import { writeWholeFile } from "../host/whole-file.ts";
+import { errnoOf } from "../system/files.ts";
+import { writeWholeFile } from "../system/whole-file.ts";
 import { isConfidentialFile, type Named, placesOf } from "./places.ts";
 import type { AgentView } from "./view.ts";
 

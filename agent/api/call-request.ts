@@ -20,7 +20,7 @@ import { parseTraceparent, traceFields } from "../../worker/protocol/trace.ts";
 import type * as agent from "../../worker/protocol/v1/agent.ts";
 import { defined } from "../../worker/std/assert.ts";
 import { err, ok } from "../../worker/std/result.ts";
-import type { LinkedRequest } from "../host/linked-call.ts";
+import type { LinkedRequest } from "../host/link/linked-call.ts";
 import type { Log } from "../host/log.ts";
 import { authorize } from "./access.ts";
 import { attachInput } from "./attach-input.ts";

@@ -3,8 +3,8 @@ import { availableParallelism, freemem, loadavg, totalmem } from "node:os";
 import type { ErrorAnswer } from "../../worker/api/answer.ts";
 import { checkTimeout, type Query } from "../../worker/api/request.ts";
 import { requestErrors } from "../../worker/api/request-errors.ts";
-import { shownTaskInfo } from "../../worker/protocol/confidential.ts";
-import { commandWithoutSecrets } from "../../worker/protocol/secrets.ts";
+import { shownTaskInfo } from "../../worker/protocol/tasks/confidential.ts";
+import { commandWithoutSecrets } from "../../worker/protocol/tasks/secrets.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import {
   boolean,

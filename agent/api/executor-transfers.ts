@@ -10,7 +10,7 @@ import { blobErrors } from "../../worker/api/blob-errors.ts";
 import { edgeErrors } from "../../worker/api/edge-errors.ts";
 import type { Checked, Query } from "../../worker/api/request.ts";
 import { requestErrors } from "../../worker/api/request-errors.ts";
-import { PART_BYTES } from "../../worker/protocol/blobs.ts";
+import { PART_BYTES } from "../../worker/protocol/files/blobs.ts";
 import { ERROR_CODE_HEADER } from "../../worker/protocol/trace.ts";
 import { err, ok } from "../../worker/std/result.ts";
 import { liveRunsOf, taskInfo } from "../core/facts.ts";

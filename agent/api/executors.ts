@@ -5,9 +5,9 @@
  * and for a group the executor that its framework named.
  */
 
-import { shownTaskInfo } from "../../worker/protocol/confidential.ts";
 import type { FrameworkId } from "../../worker/protocol/ids.ts";
-import { executorWithoutSecrets } from "../../worker/protocol/secrets.ts";
+import { shownTaskInfo } from "../../worker/protocol/tasks/confidential.ts";
+import { executorWithoutSecrets } from "../../worker/protocol/tasks/secrets.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { ContainerId } from "../containerizer/containerizer.ts";
 import { pendingUpdate } from "../core/facts.ts";

@@ -8,12 +8,12 @@ import { formatExactBytes } from "../../worker/std/bytes.ts";
 import { formatDuration } from "../../worker/std/duration.ts";
 import { CGROUP_ROOT_FILE } from "../containerizer/cgroups/systemd-scope.ts";
 import { DOCKER_SANDBOX } from "../containerizer/docker/spec.ts";
-import { readIfReadable } from "../containerizer/host/files.ts";
 import { DEFAULT_REGISTRY, type ImageSource } from "../containerizer/images/options.ts";
 import { COMPLETED_EXECUTORS_PER_FRAMEWORK_MAX } from "../core/limits.ts";
 import { FETCH_LIMITS } from "../host/fetcher/fetcher.ts";
 import type { ImageGcConfig } from "../host/upkeep/sandbox-collector.ts";
 import { SPARE_ROUND_MS } from "../host/usage/spare-watch.ts";
+import { readIfReadable } from "../system/files.ts";
 import type { AgentView } from "./view.ts";
 
 export interface Flag {

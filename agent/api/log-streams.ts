@@ -1,6 +1,6 @@
 /**
- * Pushes a log to its reader as the task writes it (`protocol/log-stream.ts`). A response may end
- * after any record: the reader then asks again, from that record's position.
+ * Pushes a log to its reader as the task writes it (`protocol/files/log-stream.ts`). A response
+ * may end after any record: the reader then asks again, from that record's position.
  */
 import { statSync, watch } from "node:fs";
 import { basename, dirname } from "node:path";
@@ -13,15 +13,15 @@ import {
   type LogRecord,
   type LogRequest,
   type LogView,
-} from "../../worker/protocol/log-stream.ts";
-import { outputStreams } from "../../worker/protocol/task-output.ts";
+} from "../../worker/protocol/files/log-stream.ts";
+import { outputStreams } from "../../worker/protocol/files/task-output.ts";
 import { ok, type Result } from "../../worker/std/result.ts";
-import { ignoreErrors } from "../containerizer/host/files.ts";
 import type { AgentState } from "../core/state.ts";
 import type { FilesError, FilesRoot } from "../host/files.ts";
-import type { CallStream } from "../host/linked-call.ts";
+import type { CallStream } from "../host/link/linked-call.ts";
 import { type LogFile, type LogPiece, LogReader } from "../host/output/log-reader.ts";
 import type { LogWatch } from "../host/upkeep/upkeep.ts";
+import { ignoreErrors } from "../system/files.ts";
 
 /** Half of the calls that a relay allows one agent. Further readers get one record per request. */
 export const STREAMS_MAX = 32;

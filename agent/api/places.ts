@@ -5,7 +5,7 @@
 
 import { sandboxOwner } from "../../worker/api/author-label.ts";
 import type { Place } from "../../worker/api/permission.ts";
-import { isConfidentialTask } from "../../worker/protocol/confidential.ts";
+import { isConfidentialTask } from "../../worker/protocol/tasks/confidential.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { ContainerId } from "../containerizer/containerizer.ts";
 import type { CompletedRunRow, ExecutorRow, RunRow } from "../core/rows.ts";

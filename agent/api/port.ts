@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import { err, type Result } from "../../worker/std/result.ts";
-import { lastPort, rememberPort } from "../host/last-port.ts";
+import { lastPort, rememberPort } from "../host/http/last-port.ts";
 import type { Config } from "../options/config.ts";
 import { type Listener, listen } from "./server.ts";
 

@@ -13,7 +13,7 @@ import type { ClientContainers } from "../host/containers/client-containers.ts";
 import type { ContainerInputs } from "../host/containers/container-input.ts";
 import type { FetchCache } from "../host/fetcher/cache.ts";
 import type { FilesRoot } from "../host/files.ts";
-import type { History } from "../host/history.ts";
+import type { History } from "../host/stored/history.ts";
 import type { SandboxCollector } from "../host/upkeep/sandbox-collector.ts";
 import type { Config } from "../options/config.ts";
 import type { PortForwards } from "../port-forward/forward.ts";

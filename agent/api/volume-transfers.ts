@@ -17,14 +17,19 @@ import type { Uploaded, VolumeUsage } from "../../worker/protocol/services/volum
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { findBeneath, namesOf } from "../containerizer/cgroups/space/beneath.ts";
 import { measureFolder } from "../containerizer/disk-watch.ts";
-import { makeDirectory } from "../containerizer/host/files.ts";
-import { removeTree, runProgram } from "../containerizer/host/programs.ts";
 import { type VolumeName, volumeKey } from "../core/rows.ts";
-import type { LinkedRequest } from "../host/linked-call.ts";
+import type { LinkedRequest } from "../host/link/linked-call.ts";
 import type { Log } from "../host/log.ts";
-import { packFolder, type Unpacked, unpackArchive } from "../host/volume-archive.ts";
-import { hasRest, linkFiles, moveOut } from "../host/volume-links.ts";
-import { makeScratchFolder, makeVolume, replaceVolume, volumePath } from "../host/volumes.ts";
+import { packFolder, type Unpacked, unpackArchive } from "../host/volumes/volume-archive.ts";
+import { hasRest, linkFiles, moveOut } from "../host/volumes/volume-links.ts";
+import {
+  makeScratchFolder,
+  makeVolume,
+  replaceVolume,
+  volumePath,
+} from "../host/volumes/volumes.ts";
+import { makeDirectory } from "../system/files.ts";
+import { removeTree, runProgram } from "../system/programs.ts";
 import type { AgentAnswer } from "./exchange.ts";
 
 /** An upload whose next part does not come in this time is dropped. */

@@ -1,9 +1,9 @@
 /** The process of the `rimrock` command. */
 import { fstatSync, writeSync } from "node:fs";
 import { isatty } from "node:tty";
-import { stopSignals } from "../host/hang-up.ts";
 import { waitForFarHosts } from "../http-client/proxy.ts";
 import { openTransport } from "../http-client/transport.ts";
+import { stopSignals } from "../system/hang-up.ts";
 import type { Command, Keyboard, Terminal } from "./toolkit/command.ts";
 import { runCli } from "./toolkit/command-line/cli.ts";
 import { commandStart } from "./toolkit/command-line/parse.ts";

@@ -5,14 +5,14 @@
 
 import { createHash } from "node:crypto";
 import { basename, sep } from "node:path";
-import type { ArchiveEntry, EarlierFile } from "../../worker/protocol/project-files.ts";
-import type { RunFile } from "../../worker/protocol/runs.ts";
+import type { ArchiveEntry, EarlierFile } from "../../worker/protocol/files/project-files.ts";
+import type { RunFile } from "../../worker/protocol/runs/runs.ts";
 import { assert } from "../../worker/std/assert.ts";
 import { isWithin } from "../../worker/std/paths.ts";
 import { ok, type Result } from "../../worker/std/result.ts";
-import { ignoreErrors } from "../containerizer/host/files.ts";
 import { inputsOf, PLACEHOLDER, parentOf } from "../containerizer/images/file-kinds.ts";
 import type { Index } from "../containerizer/images/project-archive.ts";
+import { ignoreErrors } from "../system/files.ts";
 import {
   digestOfContent,
   entryOf,

@@ -1,7 +1,7 @@
 /** Converts what a Compose service says about its image and container. */
 
-import { storedDigestOf } from "../../worker/protocol/blobs.ts";
-import type { Build } from "../../worker/protocol/image-build.ts";
+import { storedDigestOf } from "../../worker/protocol/files/blobs.ts";
+import type { Build } from "../../worker/protocol/files/image-build.ts";
 import type { AppFile } from "../../worker/protocol/services/app.ts";
 import { ENTRYPOINT_ARGUMENTS } from "../../worker/protocol/services/one-off.ts";
 import { SECRET_VERSIONS } from "../../worker/protocol/services/secret-uses.ts";

@@ -1,6 +1,6 @@
 /** Converts the services of a Compose project to ordinary definitions. */
 
-import type { Build } from "../../worker/protocol/image-build.ts";
+import type { Build } from "../../worker/protocol/files/image-build.ts";
 import type { AppFile } from "../../worker/protocol/services/app.ts";
 import { DATABASE_IMAGE } from "../../worker/protocol/services/databases.ts";
 import {

@@ -8,7 +8,7 @@ import { posix } from "node:path";
 import { DATABASE_FILE_NAME } from "../../worker/protocol/services/databases.ts";
 import type { Volume } from "../../worker/protocol/services/task-fields.ts";
 import { isWithin } from "../../worker/std/paths.ts";
-import { ignoreErrors } from "../containerizer/host/files.ts";
+import { ignoreErrors } from "../system/files.ts";
 import type { Conversion, Mount } from "./model.ts";
 
 const SQLITE_HEADER = "SQLite format 3\0";

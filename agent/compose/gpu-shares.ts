@@ -1,7 +1,7 @@
 /** Decides whether a Compose service that asks for one GPU gets a share of one. */
 
+import { GPU_SHARE } from "../../worker/protocol/agents/gpu-attributes.ts";
 import type { CommonFields } from "../../worker/protocol/common-fields.ts";
-import { GPU_SHARE } from "../../worker/protocol/gpu-attributes.ts";
 import type { ListedAgent } from "../../worker/protocol/records/lists.ts";
 import type { Volume } from "../../worker/protocol/services/volumes.ts";
 import { allPages } from "../../worker/sdk/pages.ts";

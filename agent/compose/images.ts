@@ -4,8 +4,8 @@
  */
 
 import * as v from "valibot";
-import { STORED_IMAGE } from "../../worker/protocol/blobs.ts";
 import { type ImageName, imageName } from "../../worker/protocol/docker/image-name.ts";
+import { STORED_IMAGE } from "../../worker/protocol/files/blobs.ts";
 import type { App } from "../../worker/protocol/services/app.ts";
 import { IMAGE_LABEL } from "../../worker/protocol/services/volumes.ts";
 import { type Json, objectOf, parseJson, strings } from "../containerizer/docker/json.ts";

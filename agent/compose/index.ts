@@ -1,6 +1,6 @@
 /** `rimrock/compose`: does for a program what `rimrock apply` does with a Compose file. */
 
-import { printable } from "../../worker/protocol/file-name.ts";
+import { printable } from "../../worker/protocol/files/file-name.ts";
 import type { Changed, Deployment } from "../../worker/protocol/services/answers.ts";
 import { confirmOrFail, fail, failIfAborted, failOption } from "../../worker/sdk/operation.ts";
 import type { Operator } from "../../worker/sdk/operator.ts";

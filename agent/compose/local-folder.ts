@@ -1,4 +1,4 @@
-/** Lists a mounted file or folder as it is, and packs it (`protocol/project-files.ts`). */
+/** Lists a mounted file or folder as it is, and packs it (`protocol/files/project-files.ts`). */
 
 import { createHash } from "node:crypto";
 import {
@@ -15,12 +15,15 @@ import {
   statSync,
 } from "node:fs";
 import { basename, dirname, join, relative, sep } from "node:path";
-import type { ArchiveEntry, ArchiveIndex, Content } from "../../worker/protocol/project-files.ts";
+import type {
+  ArchiveEntry,
+  ArchiveIndex,
+  Content,
+} from "../../worker/protocol/files/project-files.ts";
 import { OperationError } from "../../worker/sdk/operation.ts";
 import { isWithin } from "../../worker/std/paths.ts";
 import { formatBytes, formatCount } from "../../worker/std/readable.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { errnoOf, ignoreErrors } from "../containerizer/host/files.ts";
 import { PLACEHOLDER, type ProjectFile } from "../containerizer/images/file-kinds.ts";
 import type { Index } from "../containerizer/images/project-archive.ts";
 import {
@@ -32,6 +35,7 @@ import {
   tracks,
 } from "../publish/files/git-ignore.ts";
 import { UPLOADED_BYTES, UPLOADED_ENTRIES_MAX } from "../publish/files/pack.ts";
+import { errnoOf, ignoreErrors } from "../system/files.ts";
 
 export const ARCHIVE_LIMIT = `${formatBytes(UPLOADED_BYTES)} in ${formatCount(UPLOADED_ENTRIES_MAX, "file")}`;
 

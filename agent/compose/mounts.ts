@@ -5,8 +5,8 @@ import {
   ARCHIVE_FOLDER,
   IMAGE_VOLUMES,
   unmountedVolumes,
-} from "../../worker/protocol/project-files.ts";
-import type { RunFile } from "../../worker/protocol/runs.ts";
+} from "../../worker/protocol/files/project-files.ts";
+import type { RunFile } from "../../worker/protocol/runs/runs.ts";
 import type { SharedDisk, Volume } from "../../worker/protocol/services/task-fields.ts";
 import { isWithin } from "../../worker/std/paths.ts";
 import { type Chosen, fingerprintOf } from "./choose-files.ts";

@@ -1,11 +1,11 @@
 /** Converts a Compose service's networks, names and ports. */
 
-import { PRIVATE_NETWORK } from "../../worker/protocol/networks.ts";
-import { NUMBERED } from "../../worker/protocol/segments.ts";
 import type { AppFile } from "../../worker/protocol/services/app.ts";
 import { portKeyOf } from "../../worker/protocol/services/endpoints.ts";
 import type { PublishedPort } from "../../worker/protocol/services/network-options.ts";
 import type { Network } from "../../worker/protocol/services/task-fields.ts";
+import { PRIVATE_NETWORK } from "../../worker/protocol/tasks/networks.ts";
+import { NUMBERED } from "../../worker/protocol/tasks/segments.ts";
 import { type Conversion, idOf } from "./model.ts";
 
 interface Port {

@@ -1,6 +1,6 @@
 /** What the user should know about a project's data before it is applied. */
 
-import { printable } from "../../worker/protocol/file-name.ts";
+import { printable } from "../../worker/protocol/files/file-name.ts";
 import type { Changed } from "../../worker/protocol/services/answers.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";
 import { isWithin } from "../../worker/std/paths.ts";

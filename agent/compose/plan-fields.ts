@@ -1,7 +1,7 @@
 /** Shows a plan's changes under the Compose file's keys, instead of the definitions' fields. */
 
 import { posix } from "node:path";
-import { ARCHIVE_FOLDER, IMAGE_VOLUMES } from "../../worker/protocol/project-files.ts";
+import { ARCHIVE_FOLDER, IMAGE_VOLUMES } from "../../worker/protocol/files/project-files.ts";
 import type { Changed, FieldChange } from "../../worker/protocol/services/answers.ts";
 import type { AppFile } from "../../worker/protocol/services/app.ts";
 import { localPathOf, VOLUME_LABEL } from "../../worker/protocol/services/volumes.ts";

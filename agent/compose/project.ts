@@ -1,7 +1,7 @@
 /** Applies a Compose project. Nothing is built or stored until the cluster accepts its plan. */
 
-import { printable } from "../../worker/protocol/file-name.ts";
-import { hasOldFiles } from "../../worker/protocol/project-files.ts";
+import { printable } from "../../worker/protocol/files/file-name.ts";
+import { hasOldFiles } from "../../worker/protocol/files/project-files.ts";
 import type { Changed } from "../../worker/protocol/services/answers.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";
 import { fail, failIfAborted, type OperationQuestion } from "../../worker/sdk/operation.ts";

@@ -9,8 +9,8 @@ import { dirname, resolve } from "node:path";
 import * as v from "valibot";
 import { parseDocument, visit } from "yaml";
 import { fail } from "../../worker/sdk/operation.ts";
-import { errnoOf } from "../containerizer/host/files.ts";
 import type { LocalContext } from "../publish/context.ts";
+import { errnoOf } from "../system/files.ts";
 import { originOf, relativePwd } from "./bind-sources.ts";
 import {
   type ComposeFiles,

@@ -1,13 +1,13 @@
 /** The secrets that a Compose project provides, and which stored ones they replace. */
 
 import { readFileSync } from "node:fs";
-import { SECRET_BYTES } from "../../worker/protocol/secrets.ts";
 import { secretVersionsIn } from "../../worker/protocol/services/secret-uses.ts";
+import { SECRET_BYTES } from "../../worker/protocol/tasks/secrets.ts";
 import { backupPasswordText, backupsEncryptedWith } from "../../worker/sdk/backup-password.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";
 import { fail } from "../../worker/sdk/operation.ts";
-import { errnoOf } from "../containerizer/host/files.ts";
 import type { LocalContext } from "../publish/context.ts";
+import { errnoOf } from "../system/files.ts";
 import type { ComposeFiles, Facts, Report } from "./model.ts";
 import { secretNameOf } from "./mounts.ts";
 

@@ -3,10 +3,10 @@
 import { existsSync } from "node:fs";
 import { join, relative, resolve, sep } from "node:path";
 import { gunzipSync } from "node:zlib";
-import { printable } from "../../worker/protocol/file-name.ts";
-import { hasOldFiles, isProjectArchive } from "../../worker/protocol/project-files.ts";
+import { printable } from "../../worker/protocol/files/file-name.ts";
+import { hasOldFiles, isProjectArchive } from "../../worker/protocol/files/project-files.ts";
+import { splitFetch } from "../../worker/protocol/files/task-files.ts";
 import type { App } from "../../worker/protocol/services/app.ts";
-import { splitFetch } from "../../worker/protocol/task-files.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";
 import { isWithin } from "../../worker/std/paths.ts";
 import { formatCount } from "../../worker/std/readable.ts";

@@ -5,6 +5,7 @@
 
 import { defined } from "../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
+import { errnoOf, onceWritable } from "../system/files.ts";
 import { findRuntime } from "./cgroups/oci/find-runtime.ts";
 import type { WithSpare } from "./cgroups/spare-parent.ts";
 import {
@@ -24,7 +25,6 @@ import { DevicePool } from "./devices/pool.ts";
 import { DockerContainerizer } from "./docker/docker-containerizer.ts";
 import { DockerRecords } from "./docker/records.ts";
 import { ForwardingContainerizer } from "./forwarding.ts";
-import { errnoOf, onceWritable } from "./host/files.ts";
 import { ImagedContainerizer } from "./images/imaged-containerizer.ts";
 import type { ImageOptions, ImageRequest, RuntimeChoice } from "./images/options.ts";
 import { ImageStore, type Pruned } from "./images/store.ts";

@@ -11,15 +11,16 @@
  *    `terminate` they get time to exit.
  */
 
-import { GPU_FAILURE } from "../../worker/protocol/gpu-attributes.ts";
-import type { Confinement } from "../../worker/protocol/isolation.ts";
+import { GPU_FAILURE } from "../../worker/protocol/agents/gpu-attributes.ts";
 import { KNOWN } from "../../worker/protocol/known-messages.ts";
+import type { Confinement } from "../../worker/protocol/tasks/isolation.ts";
 import type {
   CapabilityInfoCapability,
   ResourceStatistics,
 } from "../../worker/protocol/v1/mesos.ts";
 import { assert, unreachable } from "../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
+import type { Account, FileError } from "../system/types.ts";
 import type { ContainerId } from "./container-id.ts";
 import type { AssignedDevices, GpuUse } from "./devices/spec.ts";
 import { type DockerError, describeDockerError } from "./docker/errors.ts";
@@ -152,13 +153,6 @@ export interface RootFileSystem {
   readonly runtime?: OciRuntime | undefined;
   /** The name of a loaded profile. */
   readonly appArmorProfile?: string | undefined;
-}
-
-export interface Account {
-  readonly userId: number;
-  readonly groupId: number;
-  /** Default: those in the host's /etc/group. */
-  readonly supplementaryGroupIds?: readonly number[];
 }
 
 export interface ImageLayer {
@@ -298,16 +292,6 @@ export type ContainerTermination =
 
 /** For the `message` and `data` of the task's last status. */
 type ExitNotes = { readonly why?: string; readonly data?: string };
-
-/** A failed file operation. `value`: the text that was being written. */
-export interface FileError {
-  readonly code: "FILE_FAILED";
-  readonly operation: string;
-  readonly path: string;
-  readonly value?: string;
-  /** Like "EACCES". */
-  readonly errno: string;
-}
 
 /** Each `why` is a clause that `describeLaunchError` builds into a sentence. */
 export type LaunchError =

@@ -7,15 +7,15 @@ import { join } from "node:path";
 import type { ResourceStatistics } from "../../worker/protocol/v1/mesos.ts";
 import { megabytes } from "../../worker/std/readable.ts";
 import { ok, type Result } from "../../worker/std/result.ts";
+import { ignoreErrors, writePrivate } from "../system/files.ts";
+import { captureProgram } from "../system/programs.ts";
+import type { FileError } from "../system/types.ts";
 import type {
   ContainerId,
   ContainerizerOptions,
   ContainerSpec,
-  FileError,
   Limitation,
 } from "./containerizer.ts";
-import { ignoreErrors, writePrivate } from "./host/files.ts";
-import { captureProgram } from "./host/programs.ts";
 import { findProgram } from "./supervisor/host-tools.ts";
 
 export const DISK_WATCH_MS = 15_000;

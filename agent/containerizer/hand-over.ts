@@ -18,8 +18,9 @@ import {
   type Stats,
 } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Account, ContainerSpec } from "./containerizer.ts";
-import { errnoOf, isEmptyDirectory } from "./host/files.ts";
+import { errnoOf, isEmptyDirectory } from "../system/files.ts";
+import type { Account } from "../system/types.ts";
+import type { ContainerSpec } from "./containerizer.ts";
 
 const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants;
 /** Yield to the event loop after this many entries. */

@@ -6,7 +6,7 @@
 import { realpathSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { isWithin } from "../../worker/std/paths.ts";
-import { ignoreErrors } from "./host/files.ts";
+import { ignoreErrors } from "../system/files.ts";
 
 export interface OwnFile {
   /** Absolute, without symlinks. */

@@ -1,7 +1,8 @@
 /** How containerizers give a container the agent's DNS server. `agent/dns` implements it. */
 
 import type { Result } from "../../worker/std/result.ts";
-import type { ContainerId, ContainerSpec, FileError, RecoveredContainer } from "./containerizer.ts";
+import type { FileError } from "../system/types.ts";
+import type { ContainerId, ContainerSpec, RecoveredContainer } from "./containerizer.ts";
 
 export interface WithResolvers {
   readonly resolvers?: Resolvers | undefined;

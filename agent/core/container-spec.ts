@@ -1,5 +1,5 @@
 /** Derives command, environment and limits from a task (semantics.md#commands). */
-import type { Confinement } from "../../worker/protocol/isolation.ts";
+import type { Confinement } from "../../worker/protocol/tasks/isolation.ts";
 import { traceEnvironment } from "../../worker/protocol/trace.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { decodeUtf8 } from "../../worker/protocol/wire/utf8.ts";

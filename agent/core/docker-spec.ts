@@ -4,7 +4,7 @@
  */
 
 import { readParameters } from "../../worker/protocol/docker/parameters.ts";
-import { secretVariables } from "../../worker/protocol/secrets.ts";
+import { secretVariables } from "../../worker/protocol/tasks/secrets.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { decodeUtf8 } from "../../worker/protocol/wire/utf8.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";

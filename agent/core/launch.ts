@@ -3,10 +3,10 @@
  * dropped or refused together.
  */
 
-import { busyPortsText } from "../../worker/protocol/busy-ports.ts";
+import { busyPortsText } from "../../worker/protocol/agents/busy-ports.ts";
 import type { ExecutorId, FrameworkId, TaskId } from "../../worker/protocol/ids.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
-import { type SecretHolder, secretVariables } from "../../worker/protocol/secrets.ts";
+import { type SecretHolder, secretVariables } from "../../worker/protocol/tasks/secrets.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { encodeJson } from "../../worker/protocol/wire/json.ts";
 import { emptyStatus } from "./check-plan.ts";

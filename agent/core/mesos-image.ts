@@ -4,12 +4,12 @@
  * docs/container-image.md.
  */
 
-import { containerAbilities, lackOf, needsDocker } from "../../worker/protocol/abilities.ts";
+import { containerAbilities, lackOf, needsDocker } from "../../worker/protocol/agents/abilities.ts";
 import { imageName } from "../../worker/protocol/docker/image-name.ts";
 import { imageOverrides } from "../../worker/protocol/docker/image-overrides.ts";
-import { BRIDGE_NETWORK } from "../../worker/protocol/networks.ts";
 import type { AgentLimits } from "../../worker/protocol/rimrock/checks.ts";
-import { referencesOf, type SecretHolder } from "../../worker/protocol/secrets.ts";
+import { BRIDGE_NETWORK } from "../../worker/protocol/tasks/networks.ts";
+import { referencesOf, type SecretHolder } from "../../worker/protocol/tasks/secrets.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { ContainerSpec } from "../containerizer/containerizer.ts";
 import { DOCKER_SANDBOX } from "../containerizer/docker/spec.ts";

@@ -1,5 +1,6 @@
 /** Builds the agent's registration and handles the master's answer. */
 
+import { SPARE_FEATURE } from "../../worker/protocol/agents/spare.ts";
 import type { AgentId } from "../../worker/protocol/ids.ts";
 import { REQUEST_BYTES } from "../../worker/protocol/limits.ts";
 import {
@@ -9,7 +10,6 @@ import {
   SEEDS_ONCE_FEATURE,
 } from "../../worker/protocol/link/features.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
-import { SPARE_FEATURE } from "../../worker/protocol/spare.ts";
 import { VERSION } from "../../worker/protocol/user-agent.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { roughLength } from "../../worker/std/rough-length.ts";
@@ -50,9 +50,9 @@ export function registerRequest(state: AgentState): link.RegisterRequest {
     resolves_secrets: true,
     // Only such an agent gets a task with the `rimrock` field.
     runs_several_checks: true,
-    // It understands `protocol/launcher.ts`.
+    // It understands `protocol/agents/launcher.ts`.
     runs_launcher: true,
-    // It understands `protocol/signals.ts`, `warning_signal` and a kill's `is_preemption`.
+    // It understands `protocol/tasks/signals.ts`, `warning_signal` and a kill's `is_preemption`.
     sends_signals: true,
     // It understands the optional fields of `SharedVolume`, and keeps a project's networks apart.
     runs_projects: true,

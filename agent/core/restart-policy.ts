@@ -1,7 +1,7 @@
 /** Decides whether a run's end is held for a restart (semantics.md#restart-policies). */
-import { GPU_FAILURE } from "../../worker/protocol/gpu-attributes.ts";
+import { GPU_FAILURE } from "../../worker/protocol/agents/gpu-attributes.ts";
 import type { RestartPolicy } from "../../worker/protocol/rimrock/checks.ts";
-import { referencesOf } from "../../worker/protocol/secrets.ts";
+import { referencesOf } from "../../worker/protocol/tasks/secrets.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { type ContainerTermination, describeTermination } from "../containerizer/containerizer.ts";
 import { heldEnd, isLive, type RestartState, type RunEnd, type RunRow } from "./rows.ts";

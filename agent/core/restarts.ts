@@ -11,7 +11,7 @@
  * 3. A restart replaces the run's unacknowledged updates, so a crash loop piles nothing up.
  */
 
-import { builtInPrincipal } from "../../worker/protocol/built-in-principal.ts";
+import { builtInPrincipal } from "../../worker/protocol/access/built-in-principal.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
 import { decodeJson } from "../../worker/protocol/wire/json.ts";
 import { decodeUtf8 } from "../../worker/protocol/wire/utf8.ts";

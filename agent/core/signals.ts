@@ -1,7 +1,7 @@
 /** Signals other than those of a kill: a task's warning, and those that its framework asks for. */
 
 import type * as link from "../../worker/protocol/link/messages.ts";
-import { SIGNAL_MESSAGE, taskSignalOf } from "../../worker/protocol/signals.ts";
+import { SIGNAL_MESSAGE, taskSignalOf } from "../../worker/protocol/tasks/signals.ts";
 import { decodeUtf8 } from "../../worker/protocol/wire/utf8.ts";
 import { milliseconds, taskInfo } from "./facts.ts";
 import type { RunRow } from "./rows.ts";

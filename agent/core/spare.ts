@@ -1,5 +1,5 @@
 /** Tasks on spare CPUs (semantics.md#spare-cpus): which they are, and their preemption. */
-import { usesSpareCpus } from "../../worker/protocol/spare.ts";
+import { usesSpareCpus } from "../../worker/protocol/agents/spare.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { ContainerId } from "../containerizer/containerizer.ts";
 import { killRun, shutDownExecutor } from "./container-life.ts";

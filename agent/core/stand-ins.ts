@@ -6,9 +6,9 @@
  * 2. It ends once its successor has started, and before any command that could conflict with it.
  */
 
+import { VOLUME_SYNC } from "../../worker/protocol/agents/volume-sync.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
-import { VOLUME_SYNC } from "../../worker/protocol/volume-sync.ts";
 import type { ContainerId } from "../containerizer/containerizer.ts";
 import { killRun } from "./container-life.ts";
 import { taskGraceMs, taskInfo } from "./facts.ts";

@@ -3,9 +3,9 @@
  * semantics.md#commands).
  */
 
-import { signalWords } from "../../worker/protocol/exit-code.ts";
 import type { FrameworkId } from "../../worker/protocol/ids.ts";
 import { KNOWN } from "../../worker/protocol/known-messages.ts";
+import { signalWords } from "../../worker/protocol/tasks/exit-code.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { encodeUtf8 } from "../../worker/protocol/wire/utf8.ts";
 import { unreachable } from "../../worker/std/assert.ts";

@@ -1,10 +1,11 @@
 /** Renders runs as the API's tasks. */
-import { isConfidentialTask, shownTaskInfo } from "../../worker/protocol/confidential.ts";
+
+import { withoutCheckResults } from "../../worker/protocol/task-checks.ts";
+import { isConfidentialTask, shownTaskInfo } from "../../worker/protocol/tasks/confidential.ts";
 import {
   containerWithoutSecrets,
   healthCheckWithoutSecrets,
-} from "../../worker/protocol/secrets.ts";
-import { withoutCheckResults } from "../../worker/protocol/task-checks.ts";
+} from "../../worker/protocol/tasks/secrets.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { decodeBase64 } from "../../worker/protocol/wire/base64.ts";
 import { assert } from "../../worker/std/assert.ts";

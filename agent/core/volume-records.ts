@@ -6,14 +6,14 @@
  * 2. No task starts on a copy that a later record has replaced.
  */
 
-import type * as link from "../../worker/protocol/link/messages.ts";
-import type { VolumeRecord, VolumeWriter } from "../../worker/protocol/rimrock/sharing.ts";
-import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import {
   decodeVolumeSync,
   encodeVolumeSync,
   VOLUME_SYNC,
-} from "../../worker/protocol/volume-sync.ts";
+} from "../../worker/protocol/agents/volume-sync.ts";
+import type * as link from "../../worker/protocol/link/messages.ts";
+import type { VolumeRecord, VolumeWriter } from "../../worker/protocol/rimrock/sharing.ts";
+import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { isSameJson } from "../../worker/std/plain-json.ts";
 import { killRun } from "./container-life.ts";
 import { queueExecutorMessage } from "./executors.ts";

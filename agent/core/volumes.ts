@@ -2,7 +2,7 @@
  * The persistent volumes that resources name. Source: operation/reservations.ts,
  * semantics.md#sandboxes.
  */
-import { IMAGE_VOLUMES } from "../../worker/protocol/project-files.ts";
+import { IMAGE_VOLUMES } from "../../worker/protocol/files/project-files.ts";
 import type { SharedVolume } from "../../worker/protocol/rimrock/sharing.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { VolumePart } from "../containerizer/images/spec.ts";

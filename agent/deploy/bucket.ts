@@ -1,6 +1,6 @@
 /** Takes the bucket for the output of tasks from the environment; its key becomes a secret. */
 import { readBucket } from "../../worker/config/output.ts";
-import { OUTPUT_VARIABLES } from "../../worker/protocol/task-output.ts";
+import { OUTPUT_VARIABLES } from "../../worker/protocol/files/task-output.ts";
 import { Secret } from "../../worker/std/secret.ts";
 import { fail } from "../cli/toolkit/command.ts";
 import type { Ports, Upload } from "./ports.ts";

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { Secret } from "../../worker/std/secret.ts";
 import { fail } from "../cli/toolkit/command.ts";
-import { ignoreHangUp, ignoresHangUp, stopSignals } from "../host/hang-up.ts";
+import { ignoreHangUp, ignoresHangUp, stopSignals } from "../system/hang-up.ts";
 import { chooseWrangler, type Program } from "./choose-wrangler.ts";
 import { type Configuration, type Login, revealAll, type Upload, type Wrangler } from "./ports.ts";
 

@@ -27,7 +27,7 @@ import {
 import { createServer, type Server } from "node:net";
 import { join, resolve } from "node:path";
 import { shellQuoted } from "../../worker/std/shell-words.ts";
-import { errnoOf, ignoreErrors, makeDirectory } from "../containerizer/host/files.ts";
+import { errnoOf, ignoreErrors, makeDirectory } from "../system/files.ts";
 import { readRecord } from "./machines/record.ts";
 import {
   identifyProcess,

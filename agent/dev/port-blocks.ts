@@ -6,8 +6,8 @@
  */
 import { randomInt } from "node:crypto";
 import { createServer, type Server } from "node:net";
-import { errnoOf } from "../containerizer/host/files.ts";
-import { busyPorts } from "../host/busy-ports.ts";
+import { busyPorts } from "../host/launch/busy-ports.ts";
+import { errnoOf } from "../system/files.ts";
 
 export interface AgentPorts {
   /** The port of the agent's own API. */

@@ -2,7 +2,7 @@
 import type { AddressInfo } from "node:net";
 import { REQUEST_BYTES } from "../../worker/protocol/limits.ts";
 import { assert, unreachable } from "../../worker/std/assert.ts";
-import { parseTrustedProxies } from "../host/trusted-proxies.ts";
+import { parseTrustedProxies } from "../host/http/trusted-proxies.ts";
 import { createFrontDoor } from "./front-door/proxy.ts";
 import { StrictNetwork } from "./front-door/strict.ts";
 import { createUpstream } from "./front-door/upstream.ts";

@@ -6,7 +6,7 @@ import { Keys, newRootSecret } from "../../worker/auth/keys.ts";
 import { signAdminToken } from "../../worker/auth/tokens.ts";
 import { rootSecretNames } from "../../worker/protocol/deployment.ts";
 import { Secret } from "../../worker/std/secret.ts";
-import { writeWholeFile } from "../host/whole-file.ts";
+import { writeWholeFile } from "../system/whole-file.ts";
 
 /** What the `rimrock` command reads to call other clusters. */
 const CLIENT_VARIABLES = [

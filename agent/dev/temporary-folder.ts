@@ -17,9 +17,9 @@ import {
 } from "node:fs";
 import { hostname, tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
-import { errnoOf, ignoreErrors } from "../containerizer/host/files.ts";
-import { BARE_ENVIRONMENT, captureProgram, removeTree } from "../containerizer/host/programs.ts";
 import { ProcessTable } from "../containerizer/supervisor/process-table.ts";
+import { errnoOf, ignoreErrors } from "../system/files.ts";
+import { BARE_ENVIRONMENT, captureProgram, removeTree } from "../system/programs.ts";
 import { endLeftovers } from "./data-folder.ts";
 import { removeFromDocker } from "./machines/inventory.ts";
 import { identifyProcess, isAlive, killNow, untilEnded } from "./supervised-process.ts";

@@ -10,14 +10,14 @@ import { ok, type Result } from "../../worker/std/result.ts";
 import type {
   ContainerId,
   ContainerSpec,
-  FileError,
   RecoveredContainer,
 } from "../containerizer/containerizer.ts";
-import { ignoreErrors, readIfReadable, tryFile } from "../containerizer/host/files.ts";
-import { deleteFlatDirectory } from "../containerizer/host/quick-delete.ts";
 import type { ResolverFiles } from "../containerizer/resolver-files.ts";
 import type { DnsSettings, Resolvers, RoutedNetwork } from "../containerizer/resolvers.ts";
 import type { Log } from "../host/log.ts";
+import { ignoreErrors, readIfReadable, tryFile } from "../system/files.ts";
+import { deleteFlatDirectory } from "../system/quick-delete.ts";
+import type { FileError } from "../system/types.ts";
 import { DNS_PORT, isReachedFrom } from "./own-address.ts";
 import { remount } from "./remount.ts";
 import { HEADER, resolvConfText } from "./resolv-conf.ts";

@@ -5,7 +5,7 @@ import { isIP, isIPv4 } from "node:net";
 import { hostname } from "node:os";
 import { dirname } from "node:path";
 import { realPath } from "../containerizer/cgroups/space/volumes.ts";
-import { ignoreErrors, readIfReadable } from "../containerizer/host/files.ts";
+import { ignoreErrors, readIfReadable } from "../system/files.ts";
 
 export const RESOLV_CONF = "/etc/resolv.conf";
 const NSSWITCH_CONF = "/etc/nsswitch.conf";

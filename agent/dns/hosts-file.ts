@@ -5,7 +5,7 @@
 
 import { statSync } from "node:fs";
 import { isIPv4 } from "node:net";
-import { ignoreErrors, readIfReadable } from "../containerizer/host/files.ts";
+import { ignoreErrors, readIfReadable } from "../system/files.ts";
 import type { Forward } from "./forwarder.ts";
 import { decoded, replyMessage } from "./message.ts";
 import { machineIps } from "./server.ts";

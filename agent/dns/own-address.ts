@@ -10,8 +10,8 @@ import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import type { Address } from "../../worker/protocol/services/endpoints.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { ignoreErrors, readIfReadable, replacePrivate } from "../containerizer/host/files.ts";
-import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../containerizer/host/programs.ts";
+import { ignoreErrors, readIfReadable, replacePrivate } from "../system/files.ts";
+import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../system/programs.ts";
 
 /** A round of repairs waits for the address. */
 const ASSIGN_MS = 10_000;

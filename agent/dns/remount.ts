@@ -7,9 +7,9 @@ import { closeSync, openSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { realPath } from "../containerizer/cgroups/space/volumes.ts";
-import { ignoreErrors, unescapePath } from "../containerizer/host/files.ts";
-import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../containerizer/host/programs.ts";
 import type { ResolverFiles } from "../containerizer/resolver-files.ts";
+import { ignoreErrors, unescapePath } from "../system/files.ts";
+import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../system/programs.ts";
 
 /** The mounts of all containers wait for each other. */
 const MOUNT_MS = 10_000;

@@ -11,7 +11,7 @@ import { pipeline } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Address, addressText } from "../../worker/protocol/services/endpoints.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { errnoOf, ignoreErrors } from "../containerizer/host/files.ts";
+import { errnoOf, ignoreErrors } from "../system/files.ts";
 import { framed, type Transport } from "./forwarder.ts";
 
 const IDLE_MS = 10_000;

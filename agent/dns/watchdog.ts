@@ -1,8 +1,8 @@
 /** Runs `WATCHDOG_SCRIPT` beside the process that serves the tasks' DNS. */
 
 import { type ChildProcess, spawn } from "node:child_process";
-import { ignoreErrors } from "../containerizer/host/files.ts";
-import { BARE_ENVIRONMENT } from "../containerizer/host/programs.ts";
+import { ignoreErrors } from "../system/files.ts";
+import { BARE_ENVIRONMENT } from "../system/programs.ts";
 import { WATCHDOG_SCRIPT } from "./resolv-conf.ts";
 
 export class Watchdog {

@@ -6,7 +6,7 @@
 import { readFileSync } from "node:fs";
 import { open, rename, rm, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
-import { withFile } from "../containerizer/host/files.ts";
+import { withFile } from "../system/files.ts";
 import type { EndpointCopy } from "./copy.ts";
 
 /** The least time between two writes. A large copy waits longer: 16 s for 16 MB. */

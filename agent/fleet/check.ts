@@ -10,7 +10,7 @@ import {
   type FleetOrders,
   type FleetReport,
   type ListedFleet,
-} from "../../worker/protocol/fleets.ts";
+} from "../../worker/protocol/fleets/fleets.ts";
 import type { Amounts } from "../../worker/protocol/records/records.ts";
 import { quantitiesOf } from "../../worker/resources/quantities.ts";
 import { parseResourcesText } from "../../worker/resources/text.ts";

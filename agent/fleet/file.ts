@@ -1,7 +1,7 @@
 /** Reads a file of fleets, and separates the commands from what the master may know. */
 
-import { readFleetReports } from "../../worker/protocol/fleet-spec.ts";
-import { FLEET_DEFAULTS, type FleetSpec } from "../../worker/protocol/fleets.ts";
+import { readFleetReports } from "../../worker/protocol/fleets/fleet-spec.ts";
+import { FLEET_DEFAULTS, type FleetSpec } from "../../worker/protocol/fleets/fleets.ts";
 import { parseYaml } from "../../worker/sdk/definition-yaml.ts";
 import { defined } from "../../worker/std/assert.ts";
 import { DURATION_FORM, parseDurationMs } from "../../worker/std/duration.ts";

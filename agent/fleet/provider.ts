@@ -9,8 +9,12 @@
  *    machine up, and its join token has expired.
  */
 
-import { readFleetReports } from "../../worker/protocol/fleet-spec.ts";
-import { FLEET_DEFAULTS, type FleetReport, type StartOrder } from "../../worker/protocol/fleets.ts";
+import { readFleetReports } from "../../worker/protocol/fleets/fleet-spec.ts";
+import {
+  FLEET_DEFAULTS,
+  type FleetReport,
+  type StartOrder,
+} from "../../worker/protocol/fleets/fleets.ts";
 import type { Clock } from "../../worker/sdk/clock.ts";
 import { formatSpan } from "../../worker/std/readable.ts";
 import type { Fleet } from "./file.ts";

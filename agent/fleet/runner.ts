@@ -1,6 +1,6 @@
 /** The runner reports its fleets to the master, and executes the orders. It stores nothing. */
 
-import { FLEET_SYNC_MS } from "../../worker/protocol/fleets.ts";
+import { FLEET_SYNC_MS } from "../../worker/protocol/fleets/fleets.ts";
 import { sleep } from "../../worker/sdk/clock.ts";
 import { InterceptedError, SchedulerError } from "../../worker/sdk/error.ts";
 import type { Fleets } from "../../worker/sdk/fleets.ts";

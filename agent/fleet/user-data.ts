@@ -1,6 +1,6 @@
 /** The script that turns a new machine into an agent. cloud-init runs it once, as root. */
 
-import type { StartOrder } from "../../worker/protocol/fleets.ts";
+import type { StartOrder } from "../../worker/protocol/fleets/fleets.ts";
 import { pathOf } from "../../worker/sdk/paths.ts";
 import { shellCommand } from "../../worker/std/shell-words.ts";
 

@@ -6,7 +6,7 @@
 import { createHmac } from "node:crypto";
 import type { Readable, Writable } from "node:stream";
 import { connect, type TLSSocket } from "node:tls";
-import type { LauncherMember } from "../../worker/protocol/launcher.ts";
+import type { LauncherMember } from "../../worker/protocol/agents/launcher.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 
 /** TLS 1.3 would also let a server identify itself with a certificate instead of the key. */

@@ -2,8 +2,8 @@
 import { isIPv4 } from "node:net";
 import type { NetworkInterfaceInfo } from "node:os";
 import { join } from "node:path";
-import type { LauncherMember } from "../../worker/protocol/launcher.ts";
-import { MEMBER_NAME } from "../../worker/protocol/networks.ts";
+import type { LauncherMember } from "../../worker/protocol/agents/launcher.ts";
+import { MEMBER_NAME } from "../../worker/protocol/tasks/networks.ts";
 
 export type Interfaces = NodeJS.Dict<readonly Pick<NetworkInterfaceInfo, "address">[]>;
 

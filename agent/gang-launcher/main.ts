@@ -1,6 +1,6 @@
 /**
  * The program that runs inside the members of a gang with a launcher. It is bundled on its own,
- * because containers cannot see the agent's program (`host/gang-launcher.ts`).
+ * because containers cannot see the agent's program (`host/launch/gang-launcher.ts`).
  *
  *   main.mjs NODE SANDBOX member PROGRAM ARGV...
  *   main.mjs NODE SANDBOX rsh HOST COMMAND...
@@ -9,7 +9,7 @@
  */
 import { readFileSync, realpathSync } from "node:fs";
 import { join } from "node:path";
-import { LAUNCHER_PATH, type LauncherPlan } from "../../worker/protocol/launcher.ts";
+import { LAUNCHER_PATH, type LauncherPlan } from "../../worker/protocol/agents/launcher.ts";
 import { err, type Result } from "../../worker/std/result.ts";
 import { EXIT_NOT_RUN } from "./listener.ts";
 import { runMember } from "./member.ts";

@@ -1,6 +1,6 @@
 /** `$RIMROCK_RSH HOST COMMAND...`: runs a command on a member of the gang, as ssh would. */
 import { networkInterfaces } from "node:os";
-import type { LauncherPlan } from "../../worker/protocol/launcher.ts";
+import type { LauncherPlan } from "../../worker/protocol/agents/launcher.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import {
   deliver,

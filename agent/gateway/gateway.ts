@@ -13,8 +13,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { type Address, addressText } from "../../worker/protocol/services/endpoints.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { ignoreErrors, tryFile } from "../containerizer/host/files.ts";
-import { Semaphore } from "../containerizer/host/waiting.ts";
 import { identityOf } from "../containerizer/supervisor/ends.ts";
 import type { Found } from "../dns/directory.ts";
 import type { DnsHost } from "../dns/task-server.ts";
@@ -29,6 +27,8 @@ import {
 import type { Log } from "../host/log.ts";
 import { isOnTrial } from "../host/on-trial.ts";
 import { changeBetween, type Services } from "../router/table.ts";
+import { ignoreErrors, tryFile } from "../system/files.ts";
+import { Semaphore } from "../system/waiting.ts";
 import {
   type AgentRequest,
   type Call,

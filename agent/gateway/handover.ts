@@ -8,8 +8,8 @@ import type { Socket as UdpSocket } from "node:dgram";
 import type { Server } from "node:net";
 import type { Address } from "../../worker/protocol/services/endpoints.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { errnoOf } from "../containerizer/host/files.ts";
 import type { Counts, Name } from "../router/counts.ts";
+import { errnoOf } from "../system/files.ts";
 import type { Role, Status, Update } from "./messages.ts";
 
 const START_MS = 10_000;

@@ -6,10 +6,10 @@
 import { once } from "node:events";
 import { existsSync, renameSync, watch, writeFileSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
-import { errnoOf, ignoreErrors, readIfReadable } from "../containerizer/host/files.ts";
 import { identityOf, isAlive } from "../containerizer/supervisor/ends.ts";
 import { RECORD_FILE } from "../host/gateway-record.ts";
-import { ADOPTS_GATEWAY } from "../host/work-directory.ts";
+import { ADOPTS_GATEWAY } from "../host/stored/work-directory.ts";
+import { errnoOf, ignoreErrors, readIfReadable } from "../system/files.ts";
 import type { Handle, ToPredecessor, ToSuccessor } from "./handover.ts";
 import { callsOver, type Reply, type Request, VERSION } from "./messages.ts";
 import { Servers } from "./servers.ts";

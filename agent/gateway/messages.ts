@@ -8,12 +8,12 @@ import { createInterface } from "node:readline";
 import type { DownSubnets } from "../../worker/protocol/link/peers.ts";
 import type { Address, PortKey } from "../../worker/protocol/services/endpoints.ts";
 import type { Result } from "../../worker/std/result.ts";
-import { ignoreErrors } from "../containerizer/host/files.ts";
 import type { ProcessIdentity } from "../containerizer/supervisor/records.ts";
 import type { DnsRole, TaskSettings } from "../dns/task-server.ts";
-import type { Trust } from "../host/trusted-proxies.ts";
+import type { Trust } from "../host/http/trusted-proxies.ts";
 import type { TableChange } from "../router/table.ts";
 import type { TrafficSample } from "../router/traffic.ts";
+import { ignoreErrors } from "../system/files.ts";
 
 export const VERSION = 1;
 

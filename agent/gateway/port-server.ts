@@ -6,8 +6,8 @@ import { connect, createServer, type Server, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Address } from "../../worker/protocol/services/endpoints.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { errnoOf } from "../containerizer/host/files.ts";
 import type { Limits } from "../router/limits.ts";
+import { errnoOf } from "../system/files.ts";
 
 /** For a UDP client, and for a connection that its instance has closed. */
 const IDLE_MS = 90_000;

@@ -4,12 +4,12 @@ import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type Server } from "node:net";
 import { type PortKey, readPortKey } from "../../worker/protocol/services/endpoints.ts";
-import { readIfReadable, replacePrivate } from "../containerizer/host/files.ts";
-import { Semaphore } from "../containerizer/host/waiting.ts";
 import type { MachineView } from "../containerizer/network/machine-view.ts";
 import type { Listed } from "../endpoints/copy.ts";
-import { busyPorts } from "../host/busy-ports.ts";
+import { busyPorts } from "../host/launch/busy-ports.ts";
 import type { Log } from "../host/log.ts";
+import { readIfReadable, replacePrivate } from "../system/files.ts";
+import { Semaphore } from "../system/waiting.ts";
 import { type Gateway, whyClosed } from "./gateway.ts";
 
 /** Otherwise sshd would lose its port when it restarts, or starts after the agent. */

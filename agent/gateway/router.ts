@@ -1,11 +1,11 @@
 /** `--router`: has the gateway serve the hostnames of services (ingress.md). */
 
 import { join } from "node:path";
-import { DEFAULT_ROUTER_PORT, type RouterInfo } from "../../worker/protocol/router.ts";
+import { DEFAULT_ROUTER_PORT, type RouterInfo } from "../../worker/protocol/agents/router.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { lastPort, rememberPort } from "../host/last-port.ts";
+import { lastPort, rememberPort } from "../host/http/last-port.ts";
+import type { Trust } from "../host/http/trusted-proxies.ts";
 import type { Log } from "../host/log.ts";
-import type { Trust } from "../host/trusted-proxies.ts";
 import type { Gateway } from "./gateway.ts";
 
 export interface RouterOptions extends Omit<RouterInfo, "port"> {

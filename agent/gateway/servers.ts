@@ -10,7 +10,6 @@ import { type Address, dnsLabelOf } from "../../worker/protocol/services/endpoin
 import { assert, defined, unreachable } from "../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { overlaps } from "../../worker/std/subnets.ts";
-import { Semaphore } from "../containerizer/host/waiting.ts";
 import type { Found } from "../dns/directory.ts";
 import { type Leader, leaderOf } from "../dns/leader.ts";
 import { answerMessage } from "../dns/message.ts";
@@ -19,12 +18,13 @@ import { TaskQueries } from "../dns/task-queries.ts";
 import { Watchdog } from "../dns/watchdog.ts";
 import type { Prefer } from "../dns/zone.ts";
 import { type Listed, UNKNOWN } from "../endpoints/copy.ts";
-import { parseTrustedProxies, type Trust } from "../host/trusted-proxies.ts";
+import { parseTrustedProxies, type Trust } from "../host/http/trusted-proxies.ts";
 import { Counts } from "../router/counts.ts";
 import type { NamedProxies } from "../router/headers.ts";
 import { limitsOfProcess } from "../router/limits.ts";
 import { RouterServer } from "../router/server.ts";
 import { changeBetween, RouteTable } from "../router/table.ts";
+import { Semaphore } from "../system/waiting.ts";
 import { type Handle, handOver, type Parcel } from "./handover.ts";
 import type {
   AgentRequest,

@@ -2,9 +2,9 @@
 
 import { randomInt } from "node:crypto";
 import { availableParallelism } from "node:os";
-import { LAUNCHER_PATH } from "../../worker/protocol/launcher.ts";
-import { referencesOf, secretVariables } from "../../worker/protocol/secrets.ts";
-import { SLURM_JOB } from "../../worker/protocol/slurm-job.ts";
+import { LAUNCHER_PATH } from "../../worker/protocol/agents/launcher.ts";
+import { SLURM_JOB } from "../../worker/protocol/agents/slurm-job.ts";
+import { referencesOf, secretVariables } from "../../worker/protocol/tasks/secrets.ts";
 import { defined, unreachable } from "../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { Change } from "../../worker/std/table.ts";
@@ -13,7 +13,6 @@ import {
   describeLaunchError,
   type ResourceLimits,
 } from "../containerizer/containerizer.ts";
-import { readIfReadable, replacePrivate } from "../containerizer/host/files.ts";
 import { launchOf } from "../core/container-launch.ts";
 import type { Launch } from "../core/effect.ts";
 import { containerOwner, taskInfo } from "../core/facts.ts";
@@ -21,14 +20,11 @@ import { containersToRecover } from "../core/recovery.ts";
 import { mayRestart } from "../core/restart-policy.ts";
 import { isLive, outlivesMachine, type VolumeName, volumeKey } from "../core/rows.ts";
 import { type AgentState, save } from "../core/state.ts";
+import { readIfReadable, replacePrivate } from "../system/files.ts";
 import { Checker, type CheckRequest } from "../task-checks/checker.ts";
 import { BackupTasks } from "./backups/backup-tasks.ts";
-import { type Checkpoint, describeCheckpointError, diskTrouble } from "./checkpoint.ts";
-import { volumesFor } from "./container-specs.ts";
 import type { ClientContainers } from "./containers/client-containers.ts";
-import type { ExecutorStreams } from "./executor-streams.ts";
-import { removeOldLaunchers } from "./gang-launcher.ts";
-import type { History } from "./history.ts";
+import type { ExecutorStreams } from "./executors/executor-streams.ts";
 import {
   AgentHost,
   type Batch,
@@ -36,8 +32,10 @@ import {
   type LeaveReason,
   type LocalEffect,
 } from "./host.ts";
-import { Launcher, type LauncherOptions } from "./launcher.ts";
-import { type CallHandler, callPort, serveLinkedCall } from "./linked-call.ts";
+import { volumesFor } from "./launch/container-specs.ts";
+import { removeOldLaunchers } from "./launch/gang-launcher.ts";
+import { Launcher, type LauncherOptions } from "./launch/launcher.ts";
+import { type CallHandler, callPort, serveLinkedCall } from "./link/linked-call.ts";
 import { type Log, taskLines } from "./log.ts";
 import { mayBeStartFailure, whyNotStarted } from "./output/start-failure.ts";
 import type { OutputUploader } from "./output/uploader.ts";
@@ -46,10 +44,17 @@ import { outputFolder } from "./sandbox.ts";
 import { KeptSecrets } from "./secrets/kept-secrets.ts";
 import { TaskSecrets } from "./secrets/task-secrets.ts";
 import type { SteadyClock } from "./steady-clock.ts";
+import { type Checkpoint, describeCheckpointError, diskTrouble } from "./stored/checkpoint.ts";
+import type { History } from "./stored/history.ts";
 import { Sampler } from "./usage/sampler.ts";
 import { SpareReadings } from "./usage/spare-readings.ts";
 import { SpareWatch } from "./usage/spare-watch.ts";
-import { finishReplacements, makeVolume, removeVolume, sweepRemovedVolumes } from "./volumes.ts";
+import {
+  finishReplacements,
+  makeVolume,
+  removeVolume,
+  sweepRemovedVolumes,
+} from "./volumes/volumes.ts";
 
 interface AgentRunnerOptions extends LauncherOptions {
   readonly state: AgentState;

@@ -26,11 +26,11 @@ import {
   stat,
 } from "node:fs/promises";
 import { join } from "node:path";
-import { fileNameBytes, fileNameText } from "../../worker/protocol/file-name.ts";
+import { fileNameBytes, fileNameText } from "../../worker/protocol/files/file-name.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { errnoOf } from "../containerizer/host/files.ts";
 import { getent } from "../containerizer/supervisor/users.ts";
+import { errnoOf } from "../system/files.ts";
 import { logFileName, logFolder } from "./log-file.ts";
 import type { SandboxPlace } from "./sandbox.ts";
 

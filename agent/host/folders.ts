@@ -1,7 +1,7 @@
 /** Paths that stay beneath a folder. */
 import { chownSync, lstatSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
-import type { Account } from "../containerizer/containerizer.ts";
+import type { Account } from "../system/types.ts";
 
 export function isFolderName(name: string): boolean {
   return name !== "" && name !== "." && name !== ".." && !/[/\0]/.test(name);

@@ -3,10 +3,10 @@
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { ignoreErrors } from "../containerizer/host/files.ts";
 import { isAlive } from "../containerizer/supervisor/ends.ts";
 import { signalProcess } from "../containerizer/supervisor/isolation.ts";
 import type { ProcessIdentity } from "../containerizer/supervisor/records.ts";
+import { ignoreErrors } from "../system/files.ts";
 
 export const RECORD_FILE = "process.json";
 /** Longer than the router waits for open requests. */

@@ -1,7 +1,7 @@
 /** A copy of the agent's recent log, for its file API: `log`, and before that `log.1`. */
 import { closeSync, fstatSync, openSync, renameSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { ignoreErrors, makeDirectory } from "../containerizer/host/files.ts";
+import { ignoreErrors, makeDirectory } from "../system/files.ts";
 
 const FILE_BYTES = 1024 * 1024;
 /** A line may quote an executor's message of any length. */

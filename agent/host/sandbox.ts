@@ -25,14 +25,15 @@ import {
 import { dirname, join } from "node:path";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { linkBeneath } from "../containerizer/cgroups/space/beneath.ts";
-import type { Account, UserRange } from "../containerizer/containerizer.ts";
-import { errnoOf, makeDirectory } from "../containerizer/host/files.ts";
+import type { UserRange } from "../containerizer/containerizer.ts";
 import { ownerOf } from "../containerizer/supervisor/users.ts";
 import { executorContainer, type RunRow } from "../core/rows.ts";
 import type { MountedVolume } from "../core/volumes.ts";
+import { errnoOf, makeDirectory } from "../system/files.ts";
+import type { Account } from "../system/types.ts";
 import { folderNames, makeFolders } from "./folders.ts";
 import type { SecretFile } from "./secrets/secret-files.ts";
-import { linkVolumes, volumePath } from "./volumes.ts";
+import { linkVolumes, volumePath } from "./volumes/volumes.ts";
 
 /** Each is a valid folder name. */
 export interface SandboxPlace {

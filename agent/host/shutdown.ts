@@ -5,16 +5,16 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { unreachable } from "../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { errnoOf } from "../containerizer/host/files.ts";
 import { untilNetworksReleased } from "../containerizer/network/networked-containerizer.ts";
 import { TICKS_PER_SECOND } from "../containerizer/supervisor/process-table.ts";
+import { errnoOf } from "../system/files.ts";
+import { stopSignals } from "../system/hang-up.ts";
 import { REMOVED_BY_MASTER, RESTART_WANTED } from "./exit-codes.ts";
 import { gatewayFolder, stopGateway } from "./gateway-record.ts";
-import { stopSignals } from "./hang-up.ts";
 import type { AgentHost, LeaveReason } from "./host.ts";
 import type { Log } from "./log.ts";
 import { DISMISSED, sendToGuard } from "./on-trial.ts";
-import { describeWorkDirectoryError, takeWorkDirectory } from "./work-directory.ts";
+import { describeWorkDirectoryError, takeWorkDirectory } from "./stored/work-directory.ts";
 
 /** The kernel reports its boot time in whole seconds. */
 const CLOCK_SLACK_SECONDS = 2;

@@ -10,7 +10,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { bootId } from "../containerizer/supervisor/process-table.ts";
-import { writeWholeFile } from "./whole-file.ts";
+import { writeWholeFile } from "../system/whole-file.ts";
 
 const NANOSECONDS_PER_MS = 1_000_000;
 

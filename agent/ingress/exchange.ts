@@ -7,7 +7,7 @@ import * as crypto from "node:crypto";
 import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
 import { setImmediate } from "node:timers/promises";
-import { SHARING, type SharingReport } from "../../worker/protocol/router.ts";
+import { SHARING, type SharingReport } from "../../worker/protocol/agents/router.ts";
 import { addressText, type InstanceHost } from "../../worker/protocol/services/endpoints.ts";
 import {
   CaddyStorage,

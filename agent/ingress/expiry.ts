@@ -6,7 +6,7 @@ import type { RunRow } from "../core/rows.ts";
 import type { AgentState } from "../core/state.ts";
 import { volumesOfTask } from "../core/volumes.ts";
 import type { EndpointCopy } from "../endpoints/copy.ts";
-import { volumePath } from "../host/volumes.ts";
+import { volumePath } from "../host/volumes/volumes.ts";
 import { CaddyStorage, type Validity } from "./storage.ts";
 
 const WARNING_MAX_MS = 14 * 86_400_000;

@@ -1,7 +1,7 @@
 /** Runs the exchange of certificates while this agent has a Caddy that is one of several. */
 
 import { readFileSync } from "node:fs";
-import { INGRESS_SERVICE, SHARING } from "../../worker/protocol/router.ts";
+import { INGRESS_SERVICE, SHARING } from "../../worker/protocol/agents/router.ts";
 import { dnsLabelOf } from "../../worker/protocol/services/endpoints.ts";
 import { taskInfo } from "../core/facts.ts";
 import type { Input } from "../core/input.ts";
@@ -11,7 +11,7 @@ import { volumesOfTask } from "../core/volumes.ts";
 import { type EndpointCopy, UNKNOWN } from "../endpoints/copy.ts";
 import { outputFolder } from "../host/sandbox.ts";
 import { secretFilesOf } from "../host/secrets/secret-files.ts";
-import { volumePath } from "../host/volumes.ts";
+import { volumePath } from "../host/volumes/volumes.ts";
 import { CertificateExchange, type Peer } from "./exchange.ts";
 
 /** Not less: the ETags of Caddy 2.6 have whole seconds. */

@@ -7,7 +7,7 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import * as fs from "node:fs";
 import { openBeneath } from "../containerizer/cgroups/space/beneath.ts";
-import { ignoreErrors } from "../containerizer/host/files.ts";
+import { ignoreErrors } from "../system/files.ts";
 
 /** The contents of one host's files, by extension. */
 export type Files = { readonly [Extension in (typeof EXTENSIONS)[number]]: string };

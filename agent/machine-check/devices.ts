@@ -16,11 +16,11 @@ import {
 import { outdatedIn } from "../containerizer/devices/outdated.ts";
 import { DevicePool, type GpuState } from "../containerizer/devices/pool.ts";
 import { gpuId, NVIDIA_KIND } from "../containerizer/devices/spec.ts";
-import { readIfReadable } from "../containerizer/host/files.ts";
 import { runTrial } from "../containerizer/supervisor/self-test.ts";
 import { GpuMonitor } from "../machine-resources/gpu-monitor.ts";
 import { NvidiaSmi } from "../machine-resources/nvidia-smi.ts";
 import type { Config } from "../options/config.ts";
+import { readIfReadable } from "../system/files.ts";
 import type { Check, Finding } from "./machine.ts";
 
 export const gpusCheck: Check = {

@@ -1,11 +1,11 @@
 /** Checks whether tasks can be given the agent's DNS server. */
 
 import { existsSync } from "node:fs";
-import { readIfReadable } from "../containerizer/host/files.ts";
 import { findProgram } from "../containerizer/supervisor/host-tools.ts";
 import { DNS_PORT } from "../dns/own-address.ts";
 import { listenForDns } from "../dns/server.ts";
 import { listenOnOwnIp, PORT_ADVICE } from "../dns/task-server.ts";
+import { readIfReadable } from "../system/files.ts";
 import type { Check } from "./machine.ts";
 
 export const dnsCheck: Check = {

@@ -5,12 +5,12 @@
 
 import { existsSync } from "node:fs";
 import { networkInterfaces } from "node:os";
-import { TUNNEL_PORT } from "../../worker/protocol/networks.ts";
-import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../containerizer/host/programs.ts";
+import { TUNNEL_PORT } from "../../worker/protocol/tasks/networks.ts";
 import { bridgeDevice, TUNNEL_DEVICE } from "../containerizer/network/default-bridge.ts";
 import { readMachine, withDiscovered } from "../machine-resources/machine.ts";
 import type { Config } from "../options/config.ts";
 import { whyNoWireGuard } from "../private-network/wireguard.ts";
+import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../system/programs.ts";
 import type { Check, Finding } from "./machine.ts";
 import { privateSubnetIn } from "./private-network.ts";
 

@@ -3,7 +3,7 @@
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { DEFAULT_CAPABILITIES } from "../../worker/protocol/isolation.ts";
+import { DEFAULT_CAPABILITIES } from "../../worker/protocol/tasks/isolation.ts";
 import type { Result } from "../../worker/std/result.ts";
 import { parseMounts } from "../containerizer/cgroups/hierarchy.ts";
 import { findRuntime } from "../containerizer/cgroups/oci/find-runtime.ts";
@@ -11,8 +11,6 @@ import { readFilter, whyNoFilters } from "../containerizer/cgroups/seccomp/filte
 import { reportIsolation, whyNoUserNamespaces } from "../containerizer/cgroups/space/host-facts.ts";
 import { delegatedRoot } from "../containerizer/cgroups/systemd-scope.ts";
 import type { SeccompOptions } from "../containerizer/containerizer.ts";
-import { errnoOf, readIfReadable } from "../containerizer/host/files.ts";
-import { captureProgram } from "../containerizer/host/programs.ts";
 import { loadProfile } from "../containerizer/images/apparmor.ts";
 import { whyNoImages } from "../containerizer/images/machine.ts";
 import { DEFAULT_REGISTRY } from "../containerizer/images/options.ts";
@@ -23,6 +21,8 @@ import { findSpareParent } from "../containerizer/spare-support.ts";
 import { findDocker } from "../machine-resources/docker.ts";
 import type { Config } from "../options/config.ts";
 import type { ContainerizerReason } from "../options/containers.ts";
+import { errnoOf, readIfReadable } from "../system/files.ts";
+import { captureProgram } from "../system/programs.ts";
 import type { Check, Finding } from "./machine.ts";
 
 /** Not worth a warning: the host has no GPU, or a private /dev does the job. */

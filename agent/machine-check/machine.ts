@@ -2,8 +2,10 @@
 
 import { existsSync, mkdtempSync, rmdirSync, statfsSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { explainBlock, MITIGATED_HEADER } from "../../worker/protocol/cloudflare-blocks.ts";
-import { errnoOf } from "../containerizer/host/files.ts";
+import {
+  explainBlock,
+  MITIGATED_HEADER,
+} from "../../worker/protocol/cloudflare/cloudflare-blocks.ts";
 import { findHostTools, findProgram } from "../containerizer/supervisor/host-tools.ts";
 import { findRestic, whyResticIsTooOld } from "../host/backups/restic-program.ts";
 import { agentHeaders, describeRedirect } from "../http-client/headers.ts";
@@ -11,6 +13,7 @@ import { proxyFor, proxyShown } from "../http-client/proxy.ts";
 import { outwardTransport } from "../http-client/transport.ts";
 import { TRUST_ADVICE } from "../http-client/untrusted.ts";
 import type { Config } from "../options/config.ts";
+import { errnoOf } from "../system/files.ts";
 
 const GIGABYTE = 1024 ** 3;
 

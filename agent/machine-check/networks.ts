@@ -1,6 +1,6 @@
 /** Checks the networks that containers can join. */
 
-import { describeNetworks } from "../../worker/protocol/networks.ts";
+import { describeNetworks } from "../../worker/protocol/tasks/networks.ts";
 import type { CapabilityName } from "../containerizer/containerizer.ts";
 import { whyNoGuard } from "../containerizer/network/guard.ts";
 import { MachineView } from "../containerizer/network/machine-view.ts";

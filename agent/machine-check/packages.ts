@@ -1,6 +1,6 @@
 /** Turns advice such as "install zstd and unzip" into the command of this distribution. */
 
-import { DISTRIBUTIONS, FEATURE_PACKAGES } from "../../worker/protocol/packages.ts";
+import { DISTRIBUTIONS, FEATURE_PACKAGES } from "../../worker/protocol/agents/packages.ts";
 
 const NAMES = [
   ...DISTRIBUTIONS.flatMap(({ names }) => Object.keys(names)),

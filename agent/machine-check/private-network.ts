@@ -2,10 +2,10 @@
 
 import { join } from "node:path";
 import { apartText, relayOf } from "../../worker/protocol/link/peers.ts";
-import { readIfReadable } from "../containerizer/host/files.ts";
 import { EndpointCopy } from "../endpoints/copy.ts";
 import { SUBNET_FILE } from "../private-network/own-peer.ts";
 import { whyNoWireGuard } from "../private-network/wireguard.ts";
+import { readIfReadable } from "../system/files.ts";
 import type { Check } from "./machine.ts";
 
 /** Undefined until the agent has joined the private network. */

@@ -1,6 +1,6 @@
 /** `rimrock-agent check`: runs every check and prints one line for each. */
 
-import { readIfReadable } from "../containerizer/host/files.ts";
+import { readIfReadable } from "../system/files.ts";
 import { credentialsCheck } from "./credentials.ts";
 import { devicesCheck, gpusCheck } from "./devices.ts";
 import { dnsCheck } from "./dns.ts";

@@ -10,8 +10,8 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { GpuState } from "../containerizer/devices/pool.ts";
 import { type GpuDevice, gpuId } from "../containerizer/devices/spec.ts";
-import { ignoreErrors, readIfReadable, replacePrivate } from "../containerizer/host/files.ts";
 import { bootId } from "../containerizer/supervisor/process-table.ts";
+import { ignoreErrors, readIfReadable, replacePrivate } from "../system/files.ts";
 import { discoverGpus } from "./gpus.ts";
 import { brokenIn, describeFailure, type GpuReading, type NvidiaSmi } from "./nvidia-smi.ts";
 

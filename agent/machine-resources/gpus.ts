@@ -2,7 +2,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { GpuDevice } from "../containerizer/devices/spec.ts";
-import { ignoreErrors } from "../containerizer/host/files.ts";
+import { ignoreErrors } from "../system/files.ts";
 import { brokenIn, describeFailure, type NvidiaSmi } from "./nvidia-smi.ts";
 
 /** Device files that all GPUs share. Not every driver has all of them. */

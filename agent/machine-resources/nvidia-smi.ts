@@ -1,6 +1,6 @@
 /** Runs nvidia-smi(1), which may fail, hang or leave values out, and reads the state of GPUs. */
 import { spawn } from "node:child_process";
-import { errnoOf } from "../containerizer/host/files.ts";
+import { errnoOf } from "../system/files.ts";
 
 const TIMEOUT_MS = 20_000;
 const FIELDS = "compute_mode,uuid,name,memory.total,memory.used,utilization.gpu,temperature.gpu";

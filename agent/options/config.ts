@@ -13,7 +13,7 @@ import { installedFolderOf } from "../containerizer/cgroups/space/host-facts.ts"
 import { realPath } from "../containerizer/cgroups/space/volumes.ts";
 import { DOCKER_DEFAULTS } from "../containerizer/docker/docker.ts";
 import type { DockerOptions } from "../containerizer/docker/spec.ts";
-import { readTrust } from "../host/trusted-proxies.ts";
+import { readTrust } from "../host/http/trusted-proxies.ts";
 import { type ExtraHeaders, readHeaders } from "../http-client/headers.ts";
 import { outwardAddress } from "../machine-resources/machine.ts";
 import {

@@ -1,9 +1,9 @@
 /** The agent's options, each declared once with its help, its default and its parser. */
 
-import { DEFAULT_CAPABILITIES } from "../../worker/protocol/isolation.ts";
-import { TUNNEL_PORT } from "../../worker/protocol/networks.ts";
-import { DEFAULT_PLUGIN_DIRECTORIES } from "../../worker/protocol/packages.ts";
-import { DEFAULT_ROUTER_PORT } from "../../worker/protocol/router.ts";
+import { DEFAULT_PLUGIN_DIRECTORIES } from "../../worker/protocol/agents/packages.ts";
+import { DEFAULT_ROUTER_PORT } from "../../worker/protocol/agents/router.ts";
+import { DEFAULT_CAPABILITIES } from "../../worker/protocol/tasks/isolation.ts";
+import { TUNNEL_PORT } from "../../worker/protocol/tasks/networks.ts";
 import { formatDuration } from "../../worker/std/duration.ts";
 import { parseCapabilities } from "../containerizer/cgroups/space/privileges.ts";
 import { parseUserRange } from "../containerizer/cgroups/user-namespaces.ts";

@@ -9,7 +9,7 @@ import { type DecodeError, describeDecodeError } from "../../worker/protocol/wir
 import { parseJson } from "../../worker/protocol/wire/json-text.ts";
 import { repeatedKey } from "../../worker/std/repeated-key.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { errnoOf } from "../containerizer/host/files.ts";
+import { errnoOf } from "../system/files.ts";
 
 /** Parses JSON that a person wrote. The error is a clause. */
 export function parseJsonFile(text: string): Result<unknown, string> {

@@ -1,8 +1,8 @@
 /** Parsers for the values of the agent's options. Each sees one value and no other option. */
 
 import { isAbsolute, resolve } from "node:path";
-import { parseDomainText } from "../../worker/protocol/domain-text.ts";
-import { GPU_SHARE } from "../../worker/protocol/gpu-attributes.ts";
+import { parseDomainText } from "../../worker/protocol/agents/domain-text.ts";
+import { GPU_SHARE } from "../../worker/protocol/agents/gpu-attributes.ts";
 import { HOST_NAME } from "../../worker/protocol/identifiers.ts";
 import type { Address } from "../../worker/protocol/services/endpoints.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
@@ -26,7 +26,10 @@ import {
   type RuntimeChoice,
 } from "../containerizer/images/options.ts";
 import { type LinkMode, linkModes } from "../host/link/socket-transport.ts";
-import { type ReconfigurationPolicy, reconfigurationPolicies } from "../host/reconfiguration.ts";
+import {
+  type ReconfigurationPolicy,
+  reconfigurationPolicies,
+} from "../host/stored/reconfiguration.ts";
 import type { ImageGcConfig } from "../host/upkeep/sandbox-collector.ts";
 
 /** The error completes a sentence that starts with the option's name. */

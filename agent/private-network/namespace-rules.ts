@@ -6,13 +6,13 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { halvesOf } from "../../worker/protocol/link/peers.ts";
-import type { OpenPort } from "../../worker/protocol/segments.ts";
+import type { OpenPort } from "../../worker/protocol/tasks/segments.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { addressIn, rangeOf } from "../../worker/std/subnets.ts";
-import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../containerizer/host/programs.ts";
 import { namespacePath } from "../containerizer/network/namespace-holder.ts";
 import type { Member } from "../containerizer/network/projects.ts";
 import { overwrite } from "../dns/container-files.ts";
+import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../system/programs.ts";
 import type { Project } from "./project.ts";
 
 const TIMEOUT_MS = 30_000;

@@ -20,15 +20,15 @@ import {
 import { isSameJson } from "../../worker/std/plain-json.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { overlaps } from "../../worker/std/subnets.ts";
-import { readIfReadable, tryFile } from "../containerizer/host/files.ts";
-import { coalesced } from "../containerizer/host/waiting.ts";
 import { TUNNEL_DEVICE } from "../containerizer/network/default-bridge.ts";
 import { MachineView } from "../containerizer/network/machine-view.ts";
 import type { Addressing } from "../containerizer/network/projects.ts";
 import type { EndpointCopy } from "../endpoints/copy.ts";
 import type { Poster } from "../host/link/poster.ts";
 import type { Log } from "../host/log.ts";
-import { writeWholeFile } from "../host/whole-file.ts";
+import { readIfReadable, tryFile } from "../system/files.ts";
+import { coalesced } from "../system/waiting.ts";
+import { writeWholeFile } from "../system/whole-file.ts";
 import { Tunnel } from "./tunnel.ts";
 import {
   ensureBlackhole,

@@ -14,13 +14,11 @@ import {
   type Peer,
   type ProbeState,
 } from "../../worker/protocol/link/peers.ts";
-import { MEMBER_NAME, projectOf } from "../../worker/protocol/networks.ts";
 import { portKeyOf } from "../../worker/protocol/services/endpoints.ts";
+import { MEMBER_NAME, projectOf } from "../../worker/protocol/tasks/networks.ts";
 import { isSameJson } from "../../worker/std/plain-json.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { ContainerId } from "../containerizer/containerizer.ts";
-import { tryFile } from "../containerizer/host/files.ts";
-import { coalesced } from "../containerizer/host/waiting.ts";
 import { admitPeers } from "../containerizer/network/guard.ts";
 import type { MachineView } from "../containerizer/network/machine-view.ts";
 import type { Addressing, Member, Projects, Recovered } from "../containerizer/network/projects.ts";
@@ -28,6 +26,8 @@ import type { Membership } from "../containerizer/network/spec.ts";
 import type { ProjectNames, TaskSettings } from "../dns/task-server.ts";
 import { type EndpointCopy, UNKNOWN } from "../endpoints/copy.ts";
 import type { Log } from "../host/log.ts";
+import { tryFile } from "../system/files.ts";
+import { coalesced } from "../system/waiting.ts";
 import { isolate, writeHosts, writeRules } from "./namespace-rules.ts";
 import type { OwnPeer } from "./own-peer.ts";
 import { describeProject, type Project, setMembersOf } from "./project.ts";

@@ -5,7 +5,7 @@
 
 import { connect } from "node:net";
 import { addressIn } from "../../worker/std/subnets.ts";
-import { errnoOf } from "../containerizer/host/files.ts";
+import { errnoOf } from "../system/files.ts";
 import type { ProbeFacts } from "./link-state.ts";
 import { PROBE_PORT } from "./wireguard.ts";
 

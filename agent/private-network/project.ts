@@ -2,9 +2,9 @@
 
 import type { PrivateEntry } from "../../worker/protocol/link/endpoint-log.ts";
 import { halvesOf, type PeerMember, type ProbeState } from "../../worker/protocol/link/peers.ts";
-import { projectOf } from "../../worker/protocol/networks.ts";
-import { NUMBERED, type OpenPort } from "../../worker/protocol/segments.ts";
 import type { InstanceHost } from "../../worker/protocol/services/endpoints.ts";
+import { projectOf } from "../../worker/protocol/tasks/networks.ts";
+import { NUMBERED, type OpenPort } from "../../worker/protocol/tasks/segments.ts";
 import { addressIn, rangeOf } from "../../worker/std/subnets.ts";
 import { textHash } from "../../worker/std/text-hash.ts";
 import type { Membership } from "../containerizer/network/spec.ts";

@@ -4,7 +4,7 @@
  * own programs, members, IPv6, and everyone while no instance is ready here.
  */
 
-import type { OpenPort } from "../../worker/protocol/segments.ts";
+import type { OpenPort } from "../../worker/protocol/tasks/segments.ts";
 import { textHash } from "../../worker/std/text-hash.ts";
 import { MachineView, type Rule } from "../containerizer/network/machine-view.ts";
 import { run } from "./wireguard.ts";

@@ -4,11 +4,11 @@ import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { halvesOf, type Peer } from "../../worker/protocol/link/peers.ts";
 import { addressIn } from "../../worker/std/subnets.ts";
-import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../containerizer/host/programs.ts";
 import { TUNNEL_DEVICE as DEVICE } from "../containerizer/network/default-bridge.ts";
 import { MachineView } from "../containerizer/network/machine-view.ts";
 import { machineMtu } from "../containerizer/network/mtu.ts";
 import { findProgram } from "../containerizer/supervisor/host-tools.ts";
+import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../system/programs.ts";
 
 const HEADER_BYTES = 80;
 /** Keeps a NAT's mapping open, and renews the handshake of an idle link. */

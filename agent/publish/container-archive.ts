@@ -5,15 +5,15 @@
 
 import { randomUUID } from "node:crypto";
 import { posix } from "node:path";
-import { printable } from "../../worker/protocol/file-name.ts";
-import { IGNORE_IMAGE_USER } from "../../worker/protocol/interactive-run.ts";
+import { printable } from "../../worker/protocol/files/file-name.ts";
+import { IGNORE_IMAGE_USER } from "../../worker/protocol/runs/interactive-run.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { pause } from "../../worker/sdk/back-off.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";
 import { type Context, fail, OperationError } from "../../worker/sdk/operation.ts";
 import { dataPart } from "../../worker/sdk/task-io/process-input.ts";
-import { BlockReader, type Header } from "../containerizer/images/tar-blocks.ts";
-import { nextMember } from "../containerizer/images/tar-members.ts";
+import { BlockReader, type Header } from "../system/tar-blocks.ts";
+import { nextMember } from "../system/tar-members.ts";
 
 export interface RunningTask {
   readonly agentId: string;

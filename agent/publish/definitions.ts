@@ -1,7 +1,7 @@
 /** Turns definitions as they are written into what the cluster takes, without local paths. */
 
 import { type DefinitionKind, kindOfDefinition } from "../../worker/protocol/definition-kind.ts";
-import { printable } from "../../worker/protocol/file-name.ts";
+import { printable } from "../../worker/protocol/files/file-name.ts";
 import { isObject } from "../../worker/protocol/wire/descriptor.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";
 import { fail } from "../../worker/sdk/operation.ts";

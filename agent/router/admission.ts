@@ -1,7 +1,7 @@
 /** Decides whether the router passes a request on, or responds itself. */
 
 import type { IncomingMessage } from "node:http";
-import { HAS_HOST_PATH } from "../../worker/protocol/router.ts";
+import { HAS_HOST_PATH } from "../../worker/protocol/agents/router.ts";
 import {
   HEALTH_HOST,
   HEALTH_PATH,

@@ -2,9 +2,9 @@
 
 import { type IncomingMessage, STATUS_CODES } from "node:http";
 import type { BlockList } from "node:net";
-import { UI_COOKIE_PREFIX } from "../../worker/protocol/router.ts";
+import { UI_COOKIE_PREFIX } from "../../worker/protocol/agents/router.ts";
 import { VIA_NAME } from "../../worker/protocol/services/http-rules.ts";
-import { clientBehind, FORWARDING, isAmong } from "../host/trusted-proxies.ts";
+import { clientBehind, FORWARDING, isAmong } from "../host/http/trusted-proxies.ts";
 import { entriesOf, type Head } from "./response-head.ts";
 
 /** RFC 9110, section 7.6.1. Trailers are not passed on, and the length is added last. */

@@ -2,7 +2,7 @@
 
 import { Socket } from "node:net";
 import type { Address } from "../../worker/protocol/services/endpoints.ts";
-import { errnoOf } from "../containerizer/host/files.ts";
+import { errnoOf } from "../system/files.ts";
 
 type Written = (error?: Error | null) => void;
 

@@ -5,7 +5,7 @@ import { createServer, type IncomingMessage, type Server, ServerResponse } from 
 import { type AddressInfo, type Socket, Server as TcpServer } from "node:net";
 import type { Address } from "../../worker/protocol/services/endpoints.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { errnoOf } from "../containerizer/host/files.ts";
+import { errnoOf } from "../system/files.ts";
 import { admitRequest, asksForHealth, hasHostPage } from "./admission.ts";
 import type { Counts } from "./counts.ts";
 import { Exchange, type Parts, type Switch } from "./exchange.ts";

@@ -1,7 +1,7 @@
 /** Finds the instances for a request, in the agent's copy of the endpoints. */
 
 import type { IncomingMessage } from "node:http";
-import { localHostOf } from "../../worker/protocol/router.ts";
+import { localHostOf } from "../../worker/protocol/agents/router.ts";
 import {
   type Address,
   addressText,

@@ -1,9 +1,9 @@
 /** Explains a refused check by the ports that the task does listen on. */
 
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
-import { readIfReadable } from "../containerizer/host/files.ts";
 import type { CheckResult } from "../core/check-plan.ts";
 import { hasPort } from "../core/docker-spec.ts";
+import { readIfReadable } from "../system/files.ts";
 import { hasOtherNetwork, REFUSED } from "./network.ts";
 
 /** A socket in state 0A, except that of Docker's DNS server at 127.0.0.11. */

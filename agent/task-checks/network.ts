@@ -9,8 +9,8 @@ import { connect, isIP, type Socket } from "node:net";
 import { addAbortSignal } from "node:stream";
 import { text as readText } from "node:stream/consumers";
 import { connect as connectSecurely } from "node:tls";
-import { captureProgram } from "../containerizer/host/programs.ts";
 import type { CheckResult, HttpContent } from "../core/check-plan.ts";
+import { captureProgram } from "../system/programs.ts";
 import { readContent } from "./content.ts";
 import type { HttpCheck, TcpCheck } from "./definition.ts";
 

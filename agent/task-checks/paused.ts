@@ -1,7 +1,7 @@
 /** Detects a task that is suspended. Its ports still accept connections, which then hang. */
 
-import { readIfReadable } from "../containerizer/host/files.ts";
 import { readProcess } from "../containerizer/supervisor/process-table.ts";
+import { readIfReadable } from "../system/files.ts";
 
 const CGROUPS = "/sys/fs/cgroup";
 /** A supervisor, a runtime, an init and shells may each stand before the program. */

@@ -3,8 +3,8 @@
  * bypass. Whether the program listens at all is for those to judge.
  */
 
-import { readIfReadable } from "../containerizer/host/files.ts";
 import type { Rule } from "../containerizer/network/machine-view.ts";
+import { readIfReadable } from "../system/files.ts";
 import { isLocal } from "./checker.ts";
 import { checkTcp, REFUSED, whyUnanswered } from "./network.ts";
 

@@ -3,7 +3,7 @@
  * size of the cluster, and a part that cannot be read does not hide the others.
  */
 
-import { isBuiltIn } from "../../worker/protocol/built-in-principal.ts";
+import { isBuiltIn } from "../../worker/protocol/access/built-in-principal.ts";
 import { JOBS_FRAMEWORK } from "../../worker/protocol/jobs/framework.ts";
 import type { Counts, ListedFramework } from "../../worker/protocol/records/lists.ts";
 import { statusText } from "../../worker/protocol/records/status-text.ts";

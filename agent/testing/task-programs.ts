@@ -1,5 +1,5 @@
 /** Plays the tasks and custom executors on one machine of a `TestCluster`. */
-import { mapCommandSecrets, referencesOf } from "../../worker/protocol/secrets.ts";
+import { mapCommandSecrets, referencesOf } from "../../worker/protocol/tasks/secrets.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { defined } from "../../worker/std/assert.ts";
 import type { ContainerId, ContainerTermination } from "../containerizer/containerizer.ts";

@@ -1,5 +1,5 @@
 /** The agents of a `TestCluster`: what a test may ask for, and what it can do to them. */
-import { BRIDGE_NETWORK, PRIVATE_NETWORK } from "../../worker/protocol/networks.ts";
+import { BRIDGE_NETWORK, PRIVATE_NETWORK } from "../../worker/protocol/tasks/networks.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { encodeUtf8 } from "../../worker/protocol/wire/utf8.ts";
 import { renderResources } from "../../worker/resources/render.ts";
@@ -11,8 +11,8 @@ import {
 import type { Operator } from "../../worker/sdk/operator.ts";
 import type { Effect } from "../core/effect.ts";
 import type { LeaveReason } from "../host/host.ts";
+import { callPort } from "../host/link/linked-call.ts";
 import type { Session } from "../host/link/session.ts";
-import { callPort } from "../host/linked-call.ts";
 import { badArgument, checkFields, type Duration, durationMs } from "./arguments.ts";
 import { type LinkServer, MemoryAgent } from "./hosts/agent.ts";
 import type { Environment } from "./hosts/environment.ts";

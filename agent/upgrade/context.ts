@@ -3,9 +3,9 @@ import { constants, realpathSync } from "node:fs";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { installedFolderOf } from "../containerizer/cgroups/space/host-facts.ts";
-import { canAccess, ignoreErrors } from "../containerizer/host/files.ts";
 import { stderrLog } from "../host/log.ts";
 import type { Config } from "../options/config.ts";
+import { canAccess, ignoreErrors } from "../system/files.ts";
 import { Installation } from "./installation.ts";
 import type { UpgradeContext } from "./trial.ts";
 

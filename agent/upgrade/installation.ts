@@ -8,9 +8,9 @@
 import { createHash } from "node:crypto";
 import { readFileSync, renameSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { ignoreErrors } from "../containerizer/host/files.ts";
 import type { ProcessIdentity } from "../containerizer/supervisor/records.ts";
-import { writeWholeFile } from "../host/whole-file.ts";
+import { ignoreErrors } from "../system/files.ts";
+import { writeWholeFile } from "../system/whole-file.ts";
 
 export interface TrialPlan {
   readonly sha256: string;

@@ -6,16 +6,16 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
-import { shortDigest } from "../../worker/protocol/agent-upgrade.ts";
+import { shortDigest } from "../../worker/protocol/agents/agent-upgrade.ts";
 import { formatDuration } from "../../worker/std/duration.ts";
-import { errnoOf, ignoreErrors } from "../containerizer/host/files.ts";
 import { identityOf, isAlive } from "../containerizer/supervisor/ends.ts";
 import { signalProcess } from "../containerizer/supervisor/isolation.ts";
 import type { ProcessIdentity } from "../containerizer/supervisor/records.ts";
 import { RESTART_WANTED } from "../host/exit-codes.ts";
-import { stopSignals } from "../host/hang-up.ts";
 import type { Log } from "../host/log.ts";
 import { DISMISSED, REGISTERED, TRIAL_VARIABLE } from "../host/on-trial.ts";
+import { errnoOf, ignoreErrors } from "../system/files.ts";
+import { stopSignals } from "../system/hang-up.ts";
 import type { Installation, TrialPlan } from "./installation.ts";
 
 /** How this process was started. The candidate gets the same. */

@@ -10,15 +10,15 @@ import {
   UPGRADE_STEP_MS,
   UPGRADE_TIMEOUT_MS,
   UPGRADE_TRIAL_MS,
-} from "../../worker/protocol/agent-upgrade.ts";
+} from "../../worker/protocol/agents/agent-upgrade.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
 import { pathOf } from "../../worker/sdk/paths.ts";
 import { cutText } from "../../worker/std/cut-text.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { errnoOf } from "../containerizer/host/files.ts";
-import { captureProgram } from "../containerizer/host/programs.ts";
 import { type Poster, postErrorText } from "../host/link/poster.ts";
 import { isOnTrial } from "../host/on-trial.ts";
+import { errnoOf } from "../system/files.ts";
+import { captureProgram } from "../system/programs.ts";
 import { digestOf } from "./installation.ts";
 import type { UpgradeContext } from "./trial.ts";
 

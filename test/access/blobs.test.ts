@@ -10,7 +10,7 @@ import {
   PARTS_MAX,
   STEP_PARTS,
   STORED_IMAGE,
-} from "../../worker/protocol/blobs.ts";
+} from "../../worker/protocol/files/blobs.ts";
 import { Operator } from "../../worker/sdk/operator.ts";
 import { inProcessTransport } from "../../worker/sdk/transport.ts";
 import { app, openShell } from "../frameworks/api/shell.ts";

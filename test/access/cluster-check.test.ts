@@ -15,7 +15,7 @@ import * as platform from "../../agent/cli/cluster-check/platform-checks.ts";
 import { withoutSecrets } from "../../agent/cli/cluster-check/report.ts";
 import { type CheckOptions, runChecks } from "../../agent/cli/cluster-check/run-checks.ts";
 import { Bucket } from "../../worker/http/bucket.ts";
-import type { ProbeResult } from "../../worker/protocol/probe.ts";
+import type { ProbeResult } from "../../worker/protocol/cloudflare/probe.ts";
 import { inProcessTransport } from "../../worker/sdk/transport.ts";
 import { Secret } from "../../worker/std/secret.ts";
 import { TestDeployment } from "../control-plane/deployment.ts";

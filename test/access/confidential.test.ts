@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { masterCalls } from "../../worker/api/master-calls.ts";
 import { listedPaths } from "../../worker/api/master-endpoints.ts";
 import { ROUTES } from "../../worker/frameworks/services/marathon/serve.ts";
-import { HIDDEN } from "../../worker/protocol/confidential.ts";
+import { HIDDEN } from "../../worker/protocol/tasks/confidential.ts";
 import { machine } from "../frameworks/api/project.ts";
 import { app, openShell } from "../frameworks/api/shell.ts";
 

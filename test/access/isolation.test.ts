@@ -1,6 +1,6 @@
 /** The isolation mode: its commands, and what it means for a tenant's own framework. */
 import { expect, test } from "vitest";
-import { confinementOf } from "../../worker/protocol/isolation.ts";
+import { confinementOf } from "../../worker/protocol/tasks/isolation.ts";
 import { decodeJson } from "../../worker/protocol/wire/json.ts";
 import { TestDeployment } from "../control-plane/deployment.ts";
 import { FakeKeyboard } from "../sdk/cli/fake-cli.ts";

@@ -4,7 +4,7 @@ import { ControlPlane } from "../../agent/testing/hosts/control-plane.ts";
 import { masterCalls } from "../../worker/api/master-calls.ts";
 import { listedPaths } from "../../worker/api/master-endpoints.ts";
 import { redacted } from "../../worker/durable/redaction.ts";
-import { withoutUriPasswords } from "../../worker/protocol/secrets.ts";
+import { withoutUriPasswords } from "../../worker/protocol/tasks/secrets.ts";
 import {
   addAgent,
   addFramework,

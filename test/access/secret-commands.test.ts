@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { runSecrets } from "../../agent/cli/toolkit/tasks/run-secrets.ts";
 import { Keys } from "../../worker/auth/keys.ts";
 import { openSecret } from "../../worker/auth/sealing.ts";
-import { SECRET_BYTES } from "../../worker/protocol/secrets.ts";
+import { SECRET_BYTES } from "../../worker/protocol/tasks/secrets.ts";
 import { commandInfo, containerInfo } from "../../worker/sdk/run-task.ts";
 import { app, openShell } from "../frameworks/api/shell.ts";
 import { FakeKeyboard } from "../sdk/cli/fake-cli.ts";

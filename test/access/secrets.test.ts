@@ -6,7 +6,7 @@ import { Keys, newRootSecret } from "../../worker/auth/keys.ts";
 import { openSecret, sealSecret } from "../../worker/auth/sealing.ts";
 import { signAdminToken } from "../../worker/auth/tokens.ts";
 import { REMOVED_NAMES_KEPT } from "../../worker/core/state/secret-rows.ts";
-import { OLD_VALUES_KEPT, SECRET_BYTES } from "../../worker/protocol/secrets.ts";
+import { OLD_VALUES_KEPT, SECRET_BYTES } from "../../worker/protocol/tasks/secrets.ts";
 import type { TestDeployment } from "../control-plane/deployment.ts";
 import {
   addAgent,

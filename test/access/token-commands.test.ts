@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { importPasswords, readPasswords } from "../../agent/cli/toolkit/access/passwords.ts";
-import { descendantsOf } from "../../worker/protocol/token-lineage.ts";
+import { descendantsOf } from "../../worker/protocol/access/token-lineage.ts";
 import { Operator } from "../../worker/sdk/operator.ts";
 import { inProcessTransport } from "../../worker/sdk/transport.ts";
 import { SITE, User } from "./user.ts";

@@ -1,7 +1,7 @@
 /** Who may use a transfer, what it may contain, and when it is deleted. */
 import { gzipSync } from "node:zlib";
 import { expect, test, vi } from "vitest";
-import { PART_BYTES } from "../../worker/protocol/blobs.ts";
+import { PART_BYTES } from "../../worker/protocol/files/blobs.ts";
 import { Operator } from "../../worker/sdk/operator.ts";
 import { inProcessTransport } from "../../worker/sdk/transport.ts";
 import { app, openShell } from "../frameworks/api/shell.ts";

@@ -5,7 +5,7 @@ import { bootId, readProcess } from "../../agent/containerizer/supervisor/proces
 import type { Listed } from "../../agent/endpoints/copy.ts";
 import { writeRules } from "../../agent/private-network/namespace-rules.ts";
 import { describeProject } from "../../agent/private-network/project.ts";
-import { projectOf } from "../../worker/protocol/networks.ts";
+import { projectOf } from "../../worker/protocol/tasks/networks.ts";
 import { endEverything, says, startProcess, succeed } from "../e2e/harness.ts";
 import { requirement } from "../support/require.ts";
 

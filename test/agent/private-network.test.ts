@@ -14,9 +14,9 @@ import { Publisher } from "../../agent/gateway/publisher.ts";
 import { describeProject } from "../../agent/private-network/project.ts";
 import { LIMITS } from "../../agent/router/limits.ts";
 import { whyApart } from "../../worker/protocol/link/peers.ts";
-import { projectOf } from "../../worker/protocol/networks.ts";
-import { segmentationOf } from "../../worker/protocol/segments.ts";
 import type { Address, PortKey } from "../../worker/protocol/services/endpoints.ts";
+import { projectOf } from "../../worker/protocol/tasks/networks.ts";
+import { segmentationOf } from "../../worker/protocol/tasks/segments.ts";
 import { err, ok } from "../../worker/std/result.ts";
 
 const RANGE = "10.238.0.0/15";

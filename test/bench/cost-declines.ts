@@ -1,6 +1,6 @@
 /** The whole bill of a hosted cluster whose only framework has no work, and never suppresses. */
 import { hostedSettings } from "../../worker/core/state/settings.ts";
-import { MONTH_MS, monthlyBill } from "../../worker/protocol/billing.ts";
+import { MONTH_MS, monthlyBill } from "../../worker/protocol/cloudflare/billing.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { assert } from "../../worker/std/assert.ts";
 import { FrameworkClient } from "../simulator/framework-client.ts";

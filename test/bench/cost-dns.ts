@@ -5,7 +5,7 @@
 
 import type { LinkMode } from "../../agent/host/link/socket-transport.ts";
 import { STORE_BOUNDS } from "../../worker/durable/store/bounds.ts";
-import { listPrice, MONTH_MS } from "../../worker/protocol/billing.ts";
+import { listPrice, MONTH_MS } from "../../worker/protocol/cloudflare/billing.ts";
 import { assert } from "../../worker/std/assert.ts";
 import { checkedStore } from "../control-plane/checked-store.ts";
 import { app, type DnsCluster, dnsCluster } from "../frameworks/reach/dns-cluster.ts";

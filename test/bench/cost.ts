@@ -6,7 +6,7 @@ import {
   listPrice,
   MESSAGES_PER_REQUEST,
   MONTH_MS,
-} from "../../worker/protocol/billing.ts";
+} from "../../worker/protocol/cloudflare/billing.ts";
 import type { Measured } from "./figure.ts";
 
 export type Counts = Record<"workerRequests" | "objectRequests" | "rowsWritten", number>;

@@ -8,7 +8,11 @@ import { ControlPlane } from "../../agent/testing/hosts/control-plane.ts";
 import { rpc } from "../../agent/testing/hosts/network.ts";
 import type { MasterSettings } from "../../worker/core/state/settings.ts";
 import { STORE_BOUNDS } from "../../worker/durable/store/bounds.ts";
-import { type BilledUsage, billedUsage, MONTH_MS } from "../../worker/protocol/billing.ts";
+import {
+  type BilledUsage,
+  billedUsage,
+  MONTH_MS,
+} from "../../worker/protocol/cloudflare/billing.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { checkedStore } from "../control-plane/checked-store.ts";
 import { clusterLink } from "../simulator/agent-link.ts";

@@ -67,17 +67,25 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "agent/api/sessions": ["agent/api/", "agent/containerizer/"],
   "agent/containerizer/cdi": ["agent/containerizer/", "test/agent/containerizer/"],
   "agent/containerizer/cgroup-v2": ["agent/containerizer/", "test/agent/containerizer/"],
-  "agent/containerizer/containerizer": ["agent/containerizer/", "test/agent/containerizer/"],
+  "agent/containerizer/containerizer": [
+    "agent/system/",
+    "agent/containerizer/",
+    "test/agent/containerizer/",
+  ],
   "agent/containerizer/docker": ["agent/containerizer/docker/"],
   "agent/containerizer/docker-contract": ["agent/containerizer/", "test/agent/containerizer/"],
   "agent/containerizer/docker-faults": ["agent/containerizer/docker/"],
-  "agent/containerizer/images/images": ["agent/containerizer/"],
+  "agent/containerizer/images/images": ["agent/system/", "agent/containerizer/"],
   "agent/containerizer/images/runtime": [
     "agent/containerizer/",
     "worker/protocol/docker/",
     "test/agent/containerizer/",
   ],
-  "agent/containerizer/runtime-contract": ["agent/containerizer/", "test/agent/containerizer/"],
+  "agent/containerizer/runtime-contract": [
+    "agent/system/",
+    "agent/containerizer/",
+    "test/agent/containerizer/",
+  ],
   "agent/containerizer/images/umoci": ["agent/containerizer/images/"],
   "agent/host/groups-and-volumes": ["agent/core/", "agent/host/", "agent/containerizer/"],
   "agent/host/images": ["agent/host/", "agent/containerizer/"],
@@ -103,7 +111,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "agent/machine-check/",
     "worker/http/install-script.ts",
     "worker/http/install.sh",
-    "worker/protocol/packages.ts",
+    "worker/protocol/agents/packages.ts",
     "test/agent/installed/",
   ],
   "network/retire": [
@@ -133,6 +141,11 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "test/compat/python-mesos/",
   ],
   "compose/kept-data": ["agent/compose/", "agent/publish/", "worker/frameworks/services/"],
+  "simulator/data/compose/compose": [
+    "agent/compose/",
+    "worker/frameworks/services/",
+    "test/simulator/data/",
+  ],
   "compose/apps": [
     "agent/compose/",
     "agent/publish/build/",
@@ -194,8 +207,8 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "worker/cloudflare-imitation/",
     "worker/durable/",
     "worker/objects/",
-    "worker/protocol/account-limits.ts",
-    "worker/protocol/free-plan.ts",
+    "worker/protocol/cloudflare/account-limits.ts",
+    "worker/protocol/cloudflare/free-plan.ts",
     "worker/relay/",
   ],
   "e2e/cloudflare/wrangler": [
@@ -233,7 +246,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "e2e/tasks/python-needs": [
     "worker/sdk/python/",
     "worker/sdk/run-task.ts",
-    "agent/host/shared-directories.ts",
+    "agent/host/launch/shared-directories.ts",
     "test/compat/python/",
   ],
   "e2e/tasks/python-pool-faults": [
@@ -265,7 +278,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "e2e/slurm/as-in-slurm": [
     "agent/cli/commands/slurm/",
     "agent/gang-launcher/",
-    "agent/host/slurm-job.ts",
+    "agent/host/launch/slurm-job.ts",
     "test/bench/slurm/",
     "test/e2e/slurm/",
   ],

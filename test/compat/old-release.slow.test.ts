@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { afterEach, expect, test } from "vitest";
-import { STEP_PARTS } from "../../worker/protocol/blobs.ts";
+import { STEP_PARTS } from "../../worker/protocol/files/blobs.ts";
 import { Operator } from "../../worker/sdk/index.ts";
 import { startBareControlPlane } from "../e2e/bare-control-plane.ts";
 import {

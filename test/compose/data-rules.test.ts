@@ -2,7 +2,7 @@
 import { rmSync, symlinkSync, truncateSync } from "node:fs";
 import { describe, expect, test, vi } from "vitest";
 import { volumeNameOf } from "../../agent/compose/project-tree.ts";
-import { NOT_UPDATED } from "../../worker/protocol/project-files.ts";
+import { NOT_UPDATED } from "../../worker/protocol/files/project-files.ts";
 import { app, WITH_VOLUME } from "../frameworks/api/shell.ts";
 import { open } from "./recorded.ts";
 

@@ -1,6 +1,6 @@
 /** What the project's page changes, and what it says that the next `apply` does to that. */
 import { expect, test } from "vitest";
-import { referencesOf } from "../../worker/protocol/secrets.ts";
+import { referencesOf } from "../../worker/protocol/tasks/secrets.ts";
 import { replaceSecret, secretUsers, setVariables } from "../../worker/sdk/service-settings.ts";
 import { applyNote, secretApplyNote } from "../../worker/ui/text/project.ts";
 import { open } from "./recorded.ts";

@@ -1,6 +1,6 @@
 /** Which kind of GPU a Compose service gets. */
 import { describe, expect, test } from "vitest";
-import { GPU_SHARE } from "../../worker/protocol/gpu-attributes.ts";
+import { GPU_SHARE } from "../../worker/protocol/agents/gpu-attributes.ts";
 import { machine } from "../frameworks/api/project.ts";
 import { requirement } from "../support/require.ts";
 import { open, web } from "./in-memory.ts";

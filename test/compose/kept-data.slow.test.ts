@@ -2,7 +2,7 @@
 import { chmodSync, mkdirSync, rmSync, symlinkSync, truncateSync } from "node:fs";
 import { describe, expect, test, vi } from "vitest";
 import { volumeNameOf } from "../../agent/compose/project-tree.ts";
-import { NOT_UPDATED } from "../../worker/protocol/project-files.ts";
+import { NOT_UPDATED } from "../../worker/protocol/files/project-files.ts";
 import { machine } from "../frameworks/api/project.ts";
 import { MemoryBucket } from "../support/memory-bucket.ts";
 import { requirement } from "../support/require.ts";

@@ -1,6 +1,6 @@
 /** What `apply` says about the secrets that it replaces, and which value a task then asks for. */
 import { describe, expect, test } from "vitest";
-import { referencesOf } from "../../worker/protocol/secrets.ts";
+import { referencesOf } from "../../worker/protocol/tasks/secrets.ts";
 import { requirement } from "../support/require.ts";
 import { open, web } from "./in-memory.ts";
 

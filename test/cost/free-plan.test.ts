@@ -7,9 +7,9 @@ import { callDepthOf, limitGuardOf } from "../../worker/objects/at-limits.ts";
 import { LimitGuard, SILENCE_EXCUSED } from "../../worker/objects/limit-guard.ts";
 import { linkError as linkAnswer } from "../../worker/ports/link-api.ts";
 import { usedToday } from "../../worker/ports/meter.ts";
-import { limitIn } from "../../worker/protocol/account-limits.ts";
-import { billedUsage } from "../../worker/protocol/billing.ts";
-import { DAILY_LIMITS, DAY_MS, warningFor } from "../../worker/protocol/free-plan.ts";
+import { limitIn } from "../../worker/protocol/cloudflare/account-limits.ts";
+import { billedUsage } from "../../worker/protocol/cloudflare/billing.ts";
+import { DAILY_LIMITS, DAY_MS, warningFor } from "../../worker/protocol/cloudflare/free-plan.ts";
 import { systemRuntime } from "../../worker/runtime/runtime.ts";
 
 const HOUR_MS = 3_600_000;

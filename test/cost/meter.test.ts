@@ -3,7 +3,7 @@ import { Clock } from "../../agent/testing/hosts/clock.ts";
 import type { StoredLedger } from "../../worker/objects/ledger.ts";
 import { Meter } from "../../worker/objects/meter.ts";
 import type { Cause } from "../../worker/ports/meter.ts";
-import { billedUsage, listPrice } from "../../worker/protocol/billing.ts";
+import { billedUsage, listPrice } from "../../worker/protocol/cloudflare/billing.ts";
 import { type Runtime, systemRuntime } from "../../worker/runtime/runtime.ts";
 import { prng } from "../../worker/std/prng.ts";
 

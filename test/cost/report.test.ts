@@ -4,7 +4,11 @@ import { chargesIn, EdgeMeter, ForwardedCharges } from "../../worker/objects/cha
 import type { Charge } from "../../worker/objects/meter.ts";
 import type { Stubs } from "../../worker/objects/stubs.ts";
 import type { Cause } from "../../worker/ports/meter.ts";
-import { type BilledUsage, billedUsage, monthlyBill } from "../../worker/protocol/billing.ts";
+import {
+  type BilledUsage,
+  billedUsage,
+  monthlyBill,
+} from "../../worker/protocol/cloudflare/billing.ts";
 import { MERGED_HEADER } from "../../worker/protocol/front-door.ts";
 
 const HOUR_MS = 3_600_000;

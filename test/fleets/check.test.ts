@@ -4,7 +4,7 @@ import { checkFleet } from "../../agent/fleet/check.ts";
 import { serveFleets } from "../../agent/fleet/runner.ts";
 import type { Shell } from "../../agent/fleet/shell.ts";
 import { TestCluster } from "../../agent/testing/test-cluster.ts";
-import type { FleetSpec } from "../../worker/protocol/fleets.ts";
+import type { FleetSpec } from "../../worker/protocol/fleets/fleets.ts";
 import { sleep } from "../../worker/sdk/clock.ts";
 import { Operator } from "../../worker/sdk/operator.ts";
 import { err, ok } from "../../worker/std/result.ts";

@@ -1,7 +1,7 @@
 /** During an upgrade, a built-in framework may read the fleets of a master of 0.3.0. */
 import { expect, test } from "vitest";
 import { FleetRoom } from "../../worker/frameworks/fit/fleets.ts";
-import { GPU_SHARE } from "../../worker/protocol/gpu-attributes.ts";
+import { GPU_SHARE } from "../../worker/protocol/agents/gpu-attributes.ts";
 
 function newMachine(size: object) {
   const fleet = { spec: { name: "cloud", max: 1 }, state: "ACTIVE", attributes: {}, machines: [] };

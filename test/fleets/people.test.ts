@@ -1,7 +1,7 @@
 /** What commands say about the machines of fleets. The agents are scripted. */
 import { expect, test, vi } from "vitest";
 import { Bucket } from "../../worker/http/bucket.ts";
-import type { FleetSpec } from "../../worker/protocol/fleets.ts";
+import type { FleetSpec } from "../../worker/protocol/fleets/fleets.ts";
 import { lastOutput } from "../../worker/sdk/service-failure.ts";
 import { Secret } from "../../worker/std/secret.ts";
 import { app, openShell } from "../frameworks/api/shell.ts";

@@ -6,7 +6,7 @@ import { COMMANDS_AT_ONCE } from "../../agent/fleet/provider.ts";
 import { serveFleets } from "../../agent/fleet/runner.ts";
 import type { ShellCommand } from "../../agent/fleet/shell.ts";
 import { Clock } from "../../agent/testing/hosts/clock.ts";
-import type { FleetReport, FleetSpec } from "../../worker/protocol/fleets.ts";
+import type { FleetReport, FleetSpec } from "../../worker/protocol/fleets/fleets.ts";
 import { sleep } from "../../worker/sdk/clock.ts";
 import { InterceptedError, SchedulerError } from "../../worker/sdk/error.ts";
 import { err, ok } from "../../worker/std/result.ts";

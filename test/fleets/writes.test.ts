@@ -1,7 +1,7 @@
 /** Fleets send no message and write no row that changes nothing. */
 import { expect, test } from "vitest";
 import { HOST_OPTIONS } from "../../agent/testing/test-world.ts";
-import { FLEET_UNFIT_NOTICE } from "../../worker/protocol/fleets.ts";
+import { FLEET_UNFIT_NOTICE } from "../../worker/protocol/fleets/fleets.ts";
 import { Scheduler } from "../../worker/sdk/scheduler/scheduler.ts";
 import { queueFramework } from "../support/endless-queue.ts";
 import { open } from "./open.ts";

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { installScript } from "../../worker/http/install-script.ts";
-import { FEATURE_PACKAGES } from "../../worker/protocol/packages.ts";
+import { FEATURE_PACKAGES } from "../../worker/protocol/agents/packages.ts";
 
 const APT = "install -y --no-install-recommends conntrack restic";
 

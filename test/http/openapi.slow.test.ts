@@ -12,7 +12,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { memoryAssets } from "../../agent/testing/test-assets.ts";
 import { Upgrader } from "../../agent/upgrade/upgrader.ts";
 import { PUBLIC_HTTPS } from "../../worker/api/hook-reach.ts";
-import { encodeLogRecord, LOG_TYPE } from "../../worker/protocol/log-stream.ts";
+import { encodeLogRecord, LOG_TYPE } from "../../worker/protocol/files/log-stream.ts";
 import { historyKinds } from "../../worker/protocol/records/history.ts";
 import { Operator } from "../../worker/sdk/operator.ts";
 import { pathOf } from "../../worker/sdk/paths.ts";

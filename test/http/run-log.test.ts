@@ -1,7 +1,11 @@
 /** `GET /runs/ID/log` with scripted agents. `compat/python-client.slow.test.ts` has real ones. */
 import { expect, test } from "vitest";
 import { Bucket } from "../../worker/http/bucket.ts";
-import { encodeLogRecord, LOG_TYPE, readLogAccept } from "../../worker/protocol/log-stream.ts";
+import {
+  encodeLogRecord,
+  LOG_TYPE,
+  readLogAccept,
+} from "../../worker/protocol/files/log-stream.ts";
 import { encodeJson } from "../../worker/protocol/wire/json.ts";
 import { Secret } from "../../worker/std/secret.ts";
 import { startCluster } from "../frameworks/support/cluster.ts";

@@ -12,7 +12,7 @@ import { createPoster, postErrorText } from "../../agent/host/link/poster.ts";
 import { Outward } from "../../agent/http-client/outward.ts";
 import { version } from "../../package.json";
 import { installScript } from "../../worker/http/install-script.ts";
-import { explainBlock } from "../../worker/protocol/cloudflare-blocks.ts";
+import { explainBlock } from "../../worker/protocol/cloudflare/cloudflare-blocks.ts";
 import { Operator } from "../../worker/sdk/index.ts";
 
 const OURS = `rimrock/${version}`;

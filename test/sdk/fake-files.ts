@@ -1,5 +1,5 @@
 /** The files of agents, as the master answers: READ_FILE with the real one's cap, LIST_FILES. */
-import { UNROTATED_TYPE } from "../../worker/protocol/task-output.ts";
+import { UNROTATED_TYPE } from "../../worker/protocol/files/task-output.ts";
 import { decodeJson, encodeJson } from "../../worker/protocol/wire/json.ts";
 import { inProcessTransport } from "../../worker/sdk/transport.ts";
 

@@ -1,8 +1,8 @@
 /** Installed agents and earlier control planes send these words, so they are written out here. */
 import { expect, test } from "vitest";
 import { causeOf } from "../../worker/frameworks/core/attempts.ts";
-import { commandExitCode } from "../../worker/protocol/exit-code.ts";
 import { KNOWN } from "../../worker/protocol/known-messages.ts";
+import { commandExitCode } from "../../worker/protocol/tasks/exit-code.ts";
 import { responseError } from "../../worker/sdk/error.ts";
 import { Operator } from "../../worker/sdk/operator.ts";
 import { inProcessTransport } from "../../worker/sdk/transport.ts";

@@ -4,9 +4,9 @@
  */
 
 import type { MasterPort } from "../../worker/ports/ports.ts";
-import { skipsStarting } from "../../worker/protocol/skip-starting.ts";
-import { usesSpareCpus } from "../../worker/protocol/spare.ts";
+import { usesSpareCpus } from "../../worker/protocol/agents/spare.ts";
 import { isTerminal } from "../../worker/protocol/task-state.ts";
+import { skipsStarting } from "../../worker/protocol/tasks/skip-starting.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type * as scheduler from "../../worker/protocol/v1/scheduler.ts";
 import { FrameworkClient } from "./framework-client.ts";

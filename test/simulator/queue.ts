@@ -2,7 +2,7 @@
 import type { ControlPlane } from "../../agent/testing/hosts/control-plane.ts";
 import type { Environment } from "../../agent/testing/hosts/environment.ts";
 import type { TaskProgram } from "../../agent/testing/hosts/programs.ts";
-import type { RunPage } from "../../worker/protocol/runs.ts";
+import type { RunPage } from "../../worker/protocol/runs/runs.ts";
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type * as scheduler from "../../worker/protocol/v1/scheduler.ts";

@@ -5,7 +5,7 @@
  */
 
 import { linkModes } from "../../agent/host/link/socket-transport.ts";
-import { skippingStarting } from "../../worker/protocol/skip-starting.ts";
+import { skippingStarting } from "../../worker/protocol/tasks/skip-starting.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { leftOver } from "../control-plane/checks.ts";
 import { clusterLink } from "./agent-link.ts";

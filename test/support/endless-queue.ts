@@ -4,7 +4,7 @@
  *
  * RIMROCK_FULL: `yes` or `no` overrides whether a simulator or benchmark has the queue.
  */
-import type { RunDefinition } from "../../worker/protocol/runs.ts";
+import type { RunDefinition } from "../../worker/protocol/runs/runs.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { Scheduler } from "../../worker/sdk/index.ts";
 import { takeResources } from "../../worker/sdk/resources.ts";

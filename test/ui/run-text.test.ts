@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { messageText, retryText, settingsText } from "../../worker/protocol/run-text.ts";
-import type { ListedRun } from "../../worker/protocol/runs.ts";
+import { messageText, retryText, settingsText } from "../../worker/protocol/runs/run-text.ts";
+import type { ListedRun } from "../../worker/protocol/runs/runs.ts";
 import { shownState } from "../../worker/sdk/views/run.ts";
 
 const run = (counts: object, fields: object = {}): ListedRun => ({

@@ -1,5 +1,9 @@
 import { expect, test } from "vitest";
-import { fileNameBytes, fileNameText, shownFileName } from "../../worker/protocol/file-name.ts";
+import {
+  fileNameBytes,
+  fileNameText,
+  shownFileName,
+} from "../../worker/protocol/files/file-name.ts";
 import { encodeUtf8 } from "../../worker/protocol/wire/utf8.ts";
 import { fc } from "../support/search.ts";
 

@@ -1,6 +1,6 @@
 /** The built-in frameworks, as master, edge and agents know them. */
 
-import { builtInPrincipal } from "../protocol/built-in-principal.ts";
+import { builtInPrincipal } from "../protocol/access/built-in-principal.ts";
 
 /** These name objects and appear in backups: never change one. */
 export const builtInNames = ["services", "runs", "jobs"] as const;

@@ -1,6 +1,6 @@
 /** Who a caller is. The edge verifies its proof, and the master checks that it is not revoked. */
 
-import type { Confinement } from "../protocol/isolation.ts";
+import type { Confinement } from "../protocol/tasks/isolation.ts";
 import type { Traced } from "../protocol/trace.ts";
 import { ANY_ROLE, checkRole } from "../resources/roles.ts";
 import { err, ok, type Result } from "../std/result.ts";

@@ -3,7 +3,7 @@
  * ciphertext and the tag. It opens only in its cluster and under its name, with any version.
  */
 
-import { splitVersion } from "../protocol/secrets.ts";
+import { splitVersion } from "../protocol/tasks/secrets.ts";
 import { decodeBase64, encodeBase64 } from "../protocol/wire/base64.ts";
 import { defined } from "../std/assert.ts";
 import type { Key, Keys } from "./keys.ts";

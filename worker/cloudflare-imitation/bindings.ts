@@ -1,7 +1,7 @@
 /** Bindings whose calls are counted, limited and delayed. `object.ts` receives those calls. */
 
 import type { Env } from "../objects/env.ts";
-import type { ObjectKind } from "../protocol/strict.ts";
+import type { ObjectKind } from "../protocol/cloudflare/strict.ts";
 import { type Caller, type Chain, countedFetch } from "./caller.ts";
 import { realNowMs, tick } from "./clock.ts";
 import { refuseIfUsedUp, spend } from "./free-plan.ts";

@@ -4,7 +4,7 @@
  */
 
 import { AsyncLocalStorage } from "node:async_hooks";
-import type { ObjectKind } from "../protocol/strict.ts";
+import type { ObjectKind } from "../protocol/cloudflare/strict.ts";
 import { tick, waitUntil } from "./clock.ts";
 import type { IdleWatch } from "./eviction.ts";
 import { strict } from "./meter.ts";

@@ -1,7 +1,7 @@
 /** With RIMROCK_PLAN=free: counts the account's use, and refuses what the Free plan would. */
 
-import { DAILY_LIMITS, DAY_MS, type DailyLimit } from "../protocol/free-plan.ts";
-import type { AccountUse } from "../protocol/strict.ts";
+import { DAILY_LIMITS, DAY_MS, type DailyLimit } from "../protocol/cloudflare/free-plan.ts";
+import type { AccountUse } from "../protocol/cloudflare/strict.ts";
 import { imitatedNowMs } from "./clock.ts";
 import { strict } from "./meter.ts";
 

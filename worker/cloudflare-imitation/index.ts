@@ -7,9 +7,9 @@
 
 import worker, * as objects from "../index.ts";
 import type { Env } from "../objects/env.ts";
-import { DAILY_LIMITS } from "../protocol/free-plan.ts";
+import { DAILY_LIMITS } from "../protocol/cloudflare/free-plan.ts";
+import { STRICT_PATH, type WorkerOrder } from "../protocol/cloudflare/strict.ts";
 import { DOOR_KEY_HEADER } from "../protocol/front-door.ts";
-import { STRICT_PATH, type WorkerOrder } from "../protocol/strict.ts";
 import { defined } from "../std/assert.ts";
 import { strictEnv } from "./bindings.ts";
 import { Caller, countedFetch, newChain, running } from "./caller.ts";

@@ -5,7 +5,7 @@ import {
   STRICT_DEFAULTS,
   type StrictSettings,
   type WorkerMeter,
-} from "../protocol/strict.ts";
+} from "../protocol/cloudflare/strict.ts";
 
 export const strict: { settings: StrictSettings; meter: WorkerMeter; isFreePlan: boolean } = {
   settings: STRICT_DEFAULTS,

@@ -2,8 +2,8 @@
 
 import { DurableObject } from "cloudflare:workers";
 import type { Env } from "../objects/env.ts";
-import { MESSAGES_PER_REQUEST } from "../protocol/billing.ts";
-import type { ObjectKind } from "../protocol/strict.ts";
+import { MESSAGES_PER_REQUEST } from "../protocol/cloudflare/billing.ts";
+import type { ObjectKind } from "../protocol/cloudflare/strict.ts";
 import { imitateAlarms } from "./alarms.ts";
 import {
   arrivalMs,

@@ -3,7 +3,7 @@
  * still be replayed. Fields are recognized by name, wherever they are.
  */
 
-import { withoutUriPasswords } from "../protocol/secrets.ts";
+import { withoutUriPasswords } from "../protocol/tasks/secrets.ts";
 import { encodeUtf8 } from "../protocol/wire/utf8.ts";
 import { textHash } from "../std/text-hash.ts";
 

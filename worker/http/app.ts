@@ -23,9 +23,9 @@ import {
   ObjectUnreached,
 } from "../ports/ports.ts";
 import type { ProbeObjects } from "../ports/probe.ts";
-import { limitIn } from "../protocol/account-limits.ts";
-import { UPLOAD_LIMIT_BYTES } from "../protocol/blobs.ts";
 import { type BuildFacts, versionFacts } from "../protocol/build-facts.ts";
+import { limitIn } from "../protocol/cloudflare/account-limits.ts";
+import { UPLOAD_LIMIT_BYTES } from "../protocol/files/blobs.ts";
 import { clustersWithFullDisk, mayBeDiskFull } from "../runtime/full-disks.ts";
 import type { writeLog } from "../runtime/log.ts";
 import { Reservation } from "../runtime/reservation.ts";

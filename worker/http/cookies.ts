@@ -2,7 +2,7 @@
 import { parse, serialize } from "hono/utils/cookie";
 import { type Envelopes, LIFETIME_SECONDS, openEnvelope, sealEnvelope } from "../auth/envelopes.ts";
 import type { Keys } from "../auth/keys.ts";
-import { UI_COOKIE_PREFIX } from "../protocol/router.ts";
+import { UI_COOKIE_PREFIX } from "../protocol/agents/router.ts";
 
 type Purpose = "session" | "signOn" | "flow";
 

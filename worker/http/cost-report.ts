@@ -9,7 +9,7 @@ import {
   MONTH_MS,
   monthlyBill,
   toCents,
-} from "../protocol/billing.ts";
+} from "../protocol/cloudflare/billing.ts";
 import type { CostCause, CostReport } from "../protocol/records/cost.ts";
 import { formatSpan } from "../std/readable.ts";
 

@@ -15,7 +15,7 @@ import {
   DEFAULT_PLUGIN_DIRECTORIES,
   DISTRIBUTIONS,
   FEATURE_PACKAGES,
-} from "../protocol/packages.ts";
+} from "../protocol/agents/packages.ts";
 import { USER_AGENT } from "../protocol/user-agent.ts";
 import { filledIn } from "../std/script-text.ts";
 import { shellQuoted } from "../std/shell-words.ts";

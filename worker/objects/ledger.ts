@@ -9,7 +9,12 @@
  */
 
 import type { Cause, Counts } from "../ports/meter.ts";
-import { type BilledItem, type BilledUsage, billedUsage, listPrice } from "../protocol/billing.ts";
+import {
+  type BilledItem,
+  type BilledUsage,
+  billedUsage,
+  listPrice,
+} from "../protocol/cloudflare/billing.ts";
 import { COST_HOURS_MAX } from "../protocol/records/cost.ts";
 
 const HOUR_MS = 3_600_000;

@@ -13,10 +13,15 @@
 
 import type { RelayBatch } from "../core/relay/exchange.ts";
 import type { LimitPort } from "../durable/records/follower.ts";
-import { limitIn } from "../protocol/account-limits.ts";
-import type { BilledUsage } from "../protocol/billing.ts";
-import { limitBehind } from "../protocol/cloudflare-blocks.ts";
-import { DAY_MS, type LimitWarning, midnightAfter, warningFor } from "../protocol/free-plan.ts";
+import { limitIn } from "../protocol/cloudflare/account-limits.ts";
+import type { BilledUsage } from "../protocol/cloudflare/billing.ts";
+import { limitBehind } from "../protocol/cloudflare/cloudflare-blocks.ts";
+import {
+  DAY_MS,
+  type LimitWarning,
+  midnightAfter,
+  warningFor,
+} from "../protocol/cloudflare/free-plan.ts";
 import { type Runtime, within } from "../runtime/runtime.ts";
 
 /** Each save also finds out whether rows can still be written, which a read would not. */

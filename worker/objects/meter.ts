@@ -7,7 +7,7 @@
  */
 
 import type { Cause, Counts, MeterPort } from "../ports/meter.ts";
-import type { BilledUsage } from "../protocol/billing.ts";
+import type { BilledUsage } from "../protocol/cloudflare/billing.ts";
 import type { CancelTimer, Runtime, Served } from "../runtime/runtime.ts";
 import { Ledger, type StoredLedger } from "./ledger.ts";
 

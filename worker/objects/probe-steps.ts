@@ -3,7 +3,11 @@
 import { builtInNames } from "../api/built-ins.ts";
 import { isFreePlan } from "../config/config.ts";
 import type { ObjectStep, ProbeObjects } from "../ports/probe.ts";
-import { CALLS_PER_EVENT, type ProbedObject, type ProbeResult } from "../protocol/probe.ts";
+import {
+  CALLS_PER_EVENT,
+  type ProbedObject,
+  type ProbeResult,
+} from "../protocol/cloudflare/probe.ts";
 import { defined } from "../std/assert.ts";
 import { DEPTH_FROM_EDGE, DEPTH_MAX } from "./call-depth.ts";
 import type { Env } from "./env.ts";

@@ -15,7 +15,7 @@ import {
   type ProbedWakeUp,
   type ProbeResult,
   SCRATCH_CLUSTER,
-} from "../protocol/probe.ts";
+} from "../protocol/cloudflare/probe.ts";
 import { systemRuntime, within } from "../runtime/runtime.ts";
 import { defined, unreachable } from "../std/assert.ts";
 import { type CallDepth, DEPTH_MAX, REFUSED, SOONEST_ALARM_MS } from "./call-depth.ts";

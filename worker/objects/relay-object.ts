@@ -7,7 +7,7 @@ import { DurableObject } from "cloudflare:workers";
 import { settingsOf } from "../config/config.ts";
 import { CLUSTER_DELETED } from "../ports/backup.ts";
 import type { RelayPort } from "../ports/ports.ts";
-import { MESSAGES_PER_REQUEST } from "../protocol/billing.ts";
+import { MESSAGES_PER_REQUEST } from "../protocol/cloudflare/billing.ts";
 import { PING, PONG } from "../protocol/link/frames.ts";
 import { Merger } from "../relay/merger.ts";
 import { RelayHost, type RelayPorts } from "../relay/relay-host.ts";

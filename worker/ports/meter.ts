@@ -1,8 +1,8 @@
 /** What an object has counted of the things that Cloudflare bills for. */
 
 import { type BuiltInName, builtInNames } from "../api/built-ins.ts";
-import { type BilledUsage, billedUsage } from "../protocol/billing.ts";
-import { DAY_MS } from "../protocol/free-plan.ts";
+import { type BilledUsage, billedUsage } from "../protocol/cloudflare/billing.ts";
+import { DAY_MS } from "../protocol/cloudflare/free-plan.ts";
 import type { RelayId } from "../protocol/ids.ts";
 import { type Runtime, within } from "../runtime/runtime.ts";
 

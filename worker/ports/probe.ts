@@ -1,5 +1,5 @@
 /** How the edge reaches the probes in a scratch cluster's objects. */
-import type { ProbeQuery, ProbeResult, ProbeStep } from "../protocol/probe.ts";
+import type { ProbeQuery, ProbeResult, ProbeStep } from "../protocol/cloudflare/probe.ts";
 
 /** The steps that the edge cannot take alone. */
 export type ObjectStep = Exclude<ProbeStep, "database" | "bucket" | "issuers" | "own-address">;

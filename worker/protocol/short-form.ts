@@ -3,9 +3,9 @@
  * each kind's own. The comments here are what editors show and what the reference lists.
  */
 
-import type { Build } from "./image-build.ts";
+import type { Build } from "./files/image-build.ts";
 import type { Job, Schedule } from "./jobs/job.ts";
-import type { RunFile, RunSettings, RunTask, RunVolume } from "./runs.ts";
+import type { RunFile, RunSettings, RunTask, RunVolume } from "./runs/runs.ts";
 import type { App } from "./services/app.ts";
 import type { GroupFile } from "./services/group.ts";
 import type { PodFile } from "./services/pod.ts";

@@ -7,7 +7,7 @@ import type {
   OfRole,
   OfTransfer,
   OfTransferPart,
-} from "../protocol/blobs.ts";
+} from "../protocol/files/blobs.ts";
 import type { CallOptions } from "./master-client.ts";
 import { RouteGroup } from "./routes.ts";
 

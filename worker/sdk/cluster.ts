@@ -1,6 +1,6 @@
 /** Operates clusters. Every method rejects with a `SchedulerError` on failure. */
 
-import type { ProbeQuery, ProbeResult } from "../protocol/probe.ts";
+import type { ProbeQuery, ProbeResult } from "../protocol/cloudflare/probe.ts";
 import type { BudgetFilter, BudgetList } from "../protocol/records/budgets.ts";
 import type { ClaimFilter, ClaimList } from "../protocol/records/claims.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";

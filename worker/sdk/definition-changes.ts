@@ -1,9 +1,9 @@
 /** The fields in which two definitions differ. */
 
-import type { RunFile } from "../protocol/runs.ts";
+import { archiveParts, bytesOfFiles, shownName, splitFetch } from "../protocol/files/task-files.ts";
+import type { RunFile } from "../protocol/runs/runs.ts";
 import { type RunSpec, shownCountOf } from "../protocol/services/run-spec.ts";
 import type { Artifact } from "../protocol/services/task-fields.ts";
-import { archiveParts, bytesOfFiles, shownName, splitFetch } from "../protocol/task-files.ts";
 import { isObject } from "../protocol/wire/descriptor.ts";
 import { isSameJson } from "../std/plain-json.ts";
 import { formatBytes } from "../std/readable.ts";

@@ -1,6 +1,6 @@
 /** Manages a cluster's fleets. Use it as `operator.fleets`. */
 
-import type { FleetList, FleetOrders, FleetReport } from "../protocol/fleets.ts";
+import type { FleetList, FleetOrders, FleetReport } from "../protocol/fleets/fleets.ts";
 import type { CallOptions } from "./master-client.ts";
 import { RouteGroup } from "./routes.ts";
 

@@ -1,8 +1,8 @@
 /** The CPUs that running services hold and do not use, by their latest samples. */
 
+import { SPARE_FEATURE } from "../protocol/agents/spare.ts";
 import type { Amounts } from "../protocol/records/records.ts";
 import { SERVICES_FRAMEWORK, serviceOf } from "../protocol/services/framework.ts";
-import { SPARE_FEATURE } from "../protocol/spare.ts";
 import { groupsOf } from "../std/groups.ts";
 import { formatCount, formatNumber } from "../std/readable.ts";
 import { SchedulerError } from "./error.ts";

@@ -1,6 +1,7 @@
 /** The SDK's one entry, `rimrock/sdk`: what authors of frameworks import. */
 
-export type * as fleets from "../protocol/fleets.ts";
+export { AGENT_LOG_PATH } from "../protocol/files/task-output.ts";
+export type * as fleets from "../protocol/fleets/fleets.ts";
 export type { BodyOf, ParametersOf, ResponseOf, RouteName } from "../protocol/http/contract.ts";
 export type * as jobs from "../protocol/jobs/answers.ts";
 export type { Job, JobDefinition } from "../protocol/jobs/job.ts";
@@ -10,7 +11,7 @@ export type * as hooks from "../protocol/records/hooks.ts";
 export type * as records from "../protocol/records/records.ts";
 export type * as rimrock from "../protocol/rimrock/operator.ts";
 export type * as sharing from "../protocol/rimrock/sharing.ts";
-export type * as runs from "../protocol/runs.ts";
+export type * as runs from "../protocol/runs/runs.ts";
 export type * as services from "../protocol/services/answers.ts";
 export type { App, AppFile } from "../protocol/services/app.ts";
 export type { VolumeBackup } from "../protocol/services/backups.ts";
@@ -20,7 +21,6 @@ export type { Pod, PodFile } from "../protocol/services/pod.ts";
 export type { RunSpec, ServiceFile } from "../protocol/services/run-spec.ts";
 export type { VolumeRename } from "../protocol/services/volume-rename.ts";
 export type { ShortJob, ShortRun, ShortService, WrittenFile } from "../protocol/short-form.ts";
-export { AGENT_LOG_PATH } from "../protocol/task-output.ts";
 export { isTerminal } from "../protocol/task-state.ts";
 export type * as agent from "../protocol/v1/agent.ts";
 export type * as master from "../protocol/v1/master.ts";

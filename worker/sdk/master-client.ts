@@ -3,7 +3,11 @@
  * into a `SchedulerError`. Knows no call by name and keeps no subscription.
  */
 
-import { explainBlock, limitBehind, MITIGATED_HEADER } from "../protocol/cloudflare-blocks.ts";
+import {
+  explainBlock,
+  limitBehind,
+  MITIGATED_HEADER,
+} from "../protocol/cloudflare/cloudflare-blocks.ts";
 import type { MessageName, Messages } from "../protocol/descriptors.ts";
 import { ANSWER_JSON } from "../protocol/limits.ts";
 import { ERROR_CODE_HEADER, REQUEST_ID_HEADER, UNDELIVERED_HEADER } from "../protocol/trace.ts";

@@ -3,11 +3,11 @@
  * master, because agents only dial out.
  */
 
+import { UNROTATED_TYPE } from "../protocol/files/task-output.ts";
 import type { OfTask, OutputParameters } from "../protocol/http/cluster.ts";
 import type { ResponseOf } from "../protocol/http/contract.ts";
 import type * as link from "../protocol/link/messages.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
-import { UNROTATED_TYPE } from "../protocol/task-output.ts";
 import type * as agent from "../protocol/v1/agent.ts";
 import type * as master from "../protocol/v1/master.ts";
 import { Acls, Isolation, Issuers, Secrets, Sessions, Tokens } from "./access.ts";

@@ -2,10 +2,10 @@
 
 import { DOCKER_DEFAULTS } from "../protocol/docker/docker-defaults.ts";
 import { AS_DOCKER } from "../protocol/docker/image-overrides.ts";
+import { artifactOf } from "../protocol/files/task-files.ts";
 import { KNOWN } from "../protocol/known-messages.ts";
-import type { RunDefinition, RunTask } from "../protocol/runs.ts";
-import { SECRET_NAME } from "../protocol/secrets.ts";
-import { artifactOf } from "../protocol/task-files.ts";
+import type { RunDefinition, RunTask } from "../protocol/runs/runs.ts";
+import { SECRET_NAME } from "../protocol/tasks/secrets.ts";
 import type * as mesos from "../protocol/v1/mesos.ts";
 
 /** Leaves room in a task id for the instance, run and launch suffixes. */

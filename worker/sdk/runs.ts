@@ -16,9 +16,9 @@ import type {
   RunPeople,
   RunQueue,
   RunUpdate,
-} from "../protocol/runs.ts";
+} from "../protocol/runs/runs.ts";
 import type { ShortRun } from "../protocol/short-form.ts";
-import type { TaskSignal } from "../protocol/signals.ts";
+import type { TaskSignal } from "../protocol/tasks/signals.ts";
 import type { CallOptions } from "./master-client.ts";
 import { type KeyedOptions, RouteGroup } from "./routes.ts";
 

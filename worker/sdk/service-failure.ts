@@ -1,8 +1,8 @@
 /** Why a service fails: which failure matters now, and what its task wrote last. */
 
+import { type OutputStream, outputStreams } from "../protocol/files/task-output.ts";
 import type { TaskRecord } from "../protocol/records/records.ts";
 import type { Failure, Service } from "../protocol/services/answers.ts";
-import { type OutputStream, outputStreams } from "../protocol/task-output.ts";
 import { SchedulerError } from "./error.ts";
 import type { CallOptions } from "./master-client.ts";
 import { reasonOf } from "./operation.ts";

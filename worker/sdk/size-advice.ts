@@ -1,8 +1,8 @@
 /** Compares what a service or run requests with its measured peaks, for the CLI and the web UI. */
 
 import type { ListedTask } from "../protocol/records/lists.ts";
-import { RUNS_FRAMEWORK } from "../protocol/run-tasks.ts";
-import type { Run } from "../protocol/runs.ts";
+import { RUNS_FRAMEWORK } from "../protocol/runs/run-tasks.ts";
+import type { Run } from "../protocol/runs/runs.ts";
 import { SERVICES_FRAMEWORK, taskIdPrefixOf } from "../protocol/services/framework.ts";
 import { SPARE_NAME } from "../resources/spare.ts";
 import { groupsOf } from "../std/groups.ts";

@@ -3,7 +3,7 @@
 import { NOTICE_SECONDS_MAX } from "../protocol/limits.ts";
 import type { ListedClaim } from "../protocol/records/claims.ts";
 import type { Amounts } from "../protocol/records/records.ts";
-import type { RunPerson } from "../protocol/runs.ts";
+import type { RunPerson } from "../protocol/runs/runs.ts";
 import type * as master from "../protocol/v1/master.ts";
 import type * as mesos from "../protocol/v1/mesos.ts";
 import { checkRole } from "../resources/roles.ts";

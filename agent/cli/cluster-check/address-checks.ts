@@ -1,7 +1,10 @@
 /** The checks of what lies between a client and the control plane, for each address. */
 import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { explainBlock, MITIGATED_HEADER } from "../../../worker/protocol/cloudflare-blocks.ts";
+import {
+  explainBlock,
+  MITIGATED_HEADER,
+} from "../../../worker/protocol/cloudflare/cloudflare-blocks.ts";
 import { REQUEST_ID_HEADER } from "../../../worker/protocol/trace.ts";
 import { USER_AGENT } from "../../../worker/protocol/user-agent.ts";
 import { systemRuntime, within } from "../../../worker/runtime/runtime.ts";

@@ -1,6 +1,6 @@
 /** What a check of `rimrock cluster check` is, what it gets, and what it finds. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ProbeQuery, ProbeResult } from "../../../worker/protocol/probe.ts";
+import type { ProbeQuery, ProbeResult } from "../../../worker/protocol/cloudflare/probe.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import type { Operator } from "../../../worker/sdk/operator.ts";
 import type { Transport } from "../../../worker/sdk/transport.ts";

@@ -1,6 +1,6 @@
 /** The checks of the limits that depend on the account's Workers plan. */
 import { randomUUID } from "node:crypto";
-import { CALLS_PER_EVENT, type ProbedCalls } from "../../../worker/protocol/probe.ts";
+import { CALLS_PER_EVENT, type ProbedCalls } from "../../../worker/protocol/cloudflare/probe.ts";
 import { ERROR_CODE_HEADER } from "../../../worker/protocol/trace.ts";
 import { defined } from "../../../worker/std/assert.ts";
 import { refusalIn } from "./address-checks.ts";

@@ -1,5 +1,5 @@
 /** The checks of the platform that runs the control plane, and of the services that it calls. */
-import type { ProbedChain, ProbedObject } from "../../../worker/protocol/probe.ts";
+import type { ProbedChain, ProbedObject } from "../../../worker/protocol/cloudflare/probe.ts";
 import { systemRuntime, within } from "../../../worker/runtime/runtime.ts";
 import { defined } from "../../../worker/std/assert.ts";
 import { formatCount, formatNumber, formatSpan } from "../../../worker/std/readable.ts";

@@ -6,7 +6,7 @@
  * 2. A name is noted before its cluster is requested, so a lost response leaves nothing behind.
  */
 import { randomBytes } from "node:crypto";
-import { SCRATCH_CLUSTER } from "../../../worker/protocol/probe.ts";
+import { SCRATCH_CLUSTER } from "../../../worker/protocol/cloudflare/probe.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import type { Operator } from "../../../worker/sdk/operator.ts";
 import { formatCount } from "../../../worker/std/readable.ts";

@@ -1,6 +1,6 @@
 /** `rimrock cluster`: the clusters of a deployment, and the host names that lead to them. */
 
-import { ISOLATION_MODES } from "../../../worker/protocol/isolation.ts";
+import { ISOLATION_MODES } from "../../../worker/protocol/tasks/isolation.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
 import { modeOfAnswer, STRICT_PROPOSAL } from "../toolkit/access/isolation.ts";
 import { ask, canAsk, printDone } from "../toolkit/change.ts";

@@ -1,5 +1,5 @@
-import type { BilledItem, BilledUsage } from "../../../worker/protocol/billing.ts";
-import { COUNTED_LIMITS, DAILY_LIMITS } from "../../../worker/protocol/free-plan.ts";
+import type { BilledItem, BilledUsage } from "../../../worker/protocol/cloudflare/billing.ts";
+import { COUNTED_LIMITS, DAILY_LIMITS } from "../../../worker/protocol/cloudflare/free-plan.ts";
 import { COST_HOURS_MAX, type CostReport } from "../../../worker/protocol/records/cost.ts";
 import { formatSpan } from "../../../worker/std/readable.ts";
 import { defineList } from "../toolkit/list/list-command.ts";

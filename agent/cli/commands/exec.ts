@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { constants } from "node:os";
 import { shortId } from "../../../worker/protocol/ids.ts";
-import { IGNORE_IMAGE_USER } from "../../../worker/protocol/interactive-run.ts";
+import { IGNORE_IMAGE_USER } from "../../../worker/protocol/runs/interactive-run.ts";
 import type * as agent from "../../../worker/protocol/v1/agent.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { pause } from "../../../worker/sdk/back-off.ts";

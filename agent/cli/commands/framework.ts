@@ -1,4 +1,4 @@
-import { isBuiltIn } from "../../../worker/protocol/built-in-principal.ts";
+import { isBuiltIn } from "../../../worker/protocol/access/built-in-principal.ts";
 import { idPrefix, shortId } from "../../../worker/protocol/ids.ts";
 import { JOBS_FRAMEWORK } from "../../../worker/protocol/jobs/framework.ts";
 import { SERVICES_FRAMEWORK } from "../../../worker/protocol/services/framework.ts";

@@ -2,7 +2,7 @@
 
 import { mkdir, writeFile } from "node:fs/promises";
 import { type DefinitionKind, definitionKinds } from "../../../worker/protocol/definition-kind.ts";
-import { errnoOf } from "../../containerizer/host/files.ts";
+import { errnoOf } from "../../system/files.ts";
 import { defineCommand, fail, failUsage } from "../toolkit/command.ts";
 import { printJson } from "../toolkit/terminal/print.ts";
 

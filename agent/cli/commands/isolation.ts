@@ -1,8 +1,8 @@
 /** `rimrock isolation`: what the tasks of tenants may do to a machine. */
 
-import { ISOLATION_MODES } from "../../../worker/protocol/isolation.ts";
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
 import type { ListedService } from "../../../worker/protocol/services/answers.ts";
+import { ISOLATION_MODES } from "../../../worker/protocol/tasks/isolation.ts";
 import { allPages } from "../../../worker/sdk/pages.ts";
 import { printDone } from "../toolkit/change.ts";
 import {

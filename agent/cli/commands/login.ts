@@ -7,8 +7,8 @@ import { peekClaims, signAdminToken } from "../../../worker/auth/tokens.ts";
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import { Secret } from "../../../worker/std/secret.ts";
-import { errnoOf } from "../../containerizer/host/files.ts";
 import { decodeText } from "../../options/text-files.ts";
+import { errnoOf } from "../../system/files.ts";
 import { warnIfIsolationUnset } from "../toolkit/access/isolation.ts";
 import { printDone } from "../toolkit/change.ts";
 import {

@@ -1,8 +1,8 @@
 /** Prints the output of one task or of several, for the commands that show logs. */
 
+import { outputStreams } from "../../../worker/protocol/files/task-output.ts";
 import type { TaskRecord } from "../../../worker/protocol/records/records.ts";
 import { serviceOf, taskIdPrefixOf } from "../../../worker/protocol/services/framework.ts";
-import { outputStreams } from "../../../worker/protocol/task-output.ts";
 import { isTerminal } from "../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";

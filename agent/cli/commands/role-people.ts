@@ -1,6 +1,6 @@
 /** `role people`: how the people in each role share it. */
 
-import type { RunPerson } from "../../../worker/protocol/runs.ts";
+import type { RunPerson } from "../../../worker/protocol/runs/runs.ts";
 import { failUsage } from "../toolkit/command.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";

@@ -1,6 +1,6 @@
 /** What operators set for roles: quota, weight, priority and preemption. */
 
-import { isBuiltIn } from "../../../worker/protocol/built-in-principal.ts";
+import { isBuiltIn } from "../../../worker/protocol/access/built-in-principal.ts";
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
 import type * as master from "../../../worker/protocol/v1/master.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";

@@ -1,6 +1,6 @@
 /** `rimrock runs`: the runs that the cluster looks after, from `run --detach` or the web UI. */
 
-import type { ListedRun, Run, RunDefinition } from "../../../worker/protocol/runs.ts";
+import type { ListedRun, Run, RunDefinition } from "../../../worker/protocol/runs/runs.ts";
 import { sleep } from "../../../worker/sdk/clock.ts";
 import { allPages } from "../../../worker/sdk/pages.ts";
 import { runStateText, runSteps, runTable } from "../../../worker/sdk/views/run.ts";

@@ -4,13 +4,17 @@ import { createReadStream } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import type { ListedJob } from "../../../worker/protocol/jobs/answers.ts";
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
-import { SECRET_BYTES, SECRET_NAME, SECRET_NAME_RULE } from "../../../worker/protocol/secrets.ts";
 import type { ListedService } from "../../../worker/protocol/services/answers.ts";
+import {
+  SECRET_BYTES,
+  SECRET_NAME,
+  SECRET_NAME_RULE,
+} from "../../../worker/protocol/tasks/secrets.ts";
 import { secretLoss } from "../../../worker/sdk/backup-password.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import { allPages } from "../../../worker/sdk/pages.ts";
 import { secretUsers } from "../../../worker/sdk/service-settings.ts";
-import { errnoOf } from "../../containerizer/host/files.ts";
+import { errnoOf } from "../../system/files.ts";
 import { canAsk, confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
 import {
   type CommandContext,

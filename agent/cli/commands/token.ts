@@ -1,8 +1,8 @@
 /** `rimrock token`: the credentials of one cluster. */
 
 import { peekClaims } from "../../../worker/auth/tokens.ts";
+import { descendantsOf } from "../../../worker/protocol/access/token-lineage.ts";
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
-import { descendantsOf } from "../../../worker/protocol/token-lineage.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import type { Operator } from "../../../worker/sdk/operator.ts";
 import { pathOf } from "../../../worker/sdk/paths.ts";

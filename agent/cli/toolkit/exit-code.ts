@@ -1,4 +1,4 @@
-import { commandExitCode } from "../../../worker/protocol/exit-code.ts";
+import { commandExitCode } from "../../../worker/protocol/tasks/exit-code.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 
 /** The task has no exit code (lost, refused, never launched). Same as `docker run`. */

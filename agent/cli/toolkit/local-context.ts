@@ -1,7 +1,7 @@
 /** Connects the operations that build and upload from this computer to the terminal. */
 
-import { ignoresHangUp } from "../../host/hang-up.ts";
 import type { LocalContext } from "../../publish/context.ts";
+import { ignoresHangUp } from "../../system/hang-up.ts";
 import type { CommandContext } from "./command.ts";
 import { warn } from "./terminal/print.ts";
 

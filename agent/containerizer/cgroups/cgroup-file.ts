@@ -3,8 +3,9 @@
 import { closeSync, constants, openSync, readFileSync, writeSync } from "node:fs";
 import type { ResourceStatistics } from "../../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import type { FileError, ResourceLimits } from "../containerizer.ts";
-import { fileError, tryFile } from "../host/files.ts";
+import { fileError, tryFile } from "../../system/files.ts";
+import type { FileError } from "../../system/types.ts";
+import type { ResourceLimits } from "../containerizer.ts";
 
 export function readCgroupFile(cgroup: string, name: string): Result<string, FileError> {
   const path = `${cgroup}/${name}`;

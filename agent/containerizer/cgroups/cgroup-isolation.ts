@@ -8,25 +8,24 @@
 import { chmodSync, existsSync, mkdirSync, rmSync } from "node:fs";
 import { totalmem } from "node:os";
 import { dirname } from "node:path";
-import { DEFAULT_CAPABILITIES } from "../../../worker/protocol/isolation.ts";
 import { KNOWN } from "../../../worker/protocol/known-messages.ts";
+import { DEFAULT_CAPABILITIES } from "../../../worker/protocol/tasks/isolation.ts";
 import type { ResourceStatistics } from "../../../worker/protocol/v1/mesos.ts";
 import { megabytes } from "../../../worker/std/readable.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { tryFile } from "../../system/files.ts";
+import type { Account, FileError } from "../../system/types.ts";
 import type {
-  Account,
   ContainerId,
   ContainerizerOptions,
   ContainerSpec,
   ContainerTotals,
-  FileError,
   LaunchError,
   Limitation,
   ResourceLimits,
   UserRange,
 } from "../containerizer.ts";
 import { DiskWatch, measureFolder } from "../disk-watch.ts";
-import { tryFile } from "../host/files.ts";
 import type { Isolator } from "../isolators.ts";
 import { processLimits } from "../supervisor/command-line.ts";
 import type { Confined, Entry, Isolation, Preparation } from "../supervisor/isolation.ts";

@@ -5,15 +5,15 @@
  */
 import { mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { DEFAULT_CAPABILITIES } from "../../../worker/protocol/isolation.ts";
+import { DEFAULT_CAPABILITIES } from "../../../worker/protocol/tasks/isolation.ts";
 import { err, ok } from "../../../worker/std/result.ts";
+import type { FileError } from "../../system/types.ts";
 import {
   type ContainerizerModule,
   type ContainerizerOptions,
   type ContainerSpec,
   describeLaunchError,
   describeTermination,
-  type FileError,
   generatedId,
 } from "../containerizer.ts";
 import { type Isolator, isolatorNames } from "../isolators.ts";

@@ -6,7 +6,7 @@ import { constants, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { defined } from "../../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { canAccess, unescapePath } from "../host/files.ts";
+import { canAccess, unescapePath } from "../../system/files.ts";
 import { readCgroupFile } from "./cgroup-file.ts";
 import {
   type ControllerName,

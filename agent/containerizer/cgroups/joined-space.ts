@@ -4,8 +4,8 @@
  */
 import { closeSync, openSync, readlinkSync } from "node:fs";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { ignoreErrors } from "../../system/files.ts";
 import type { LaunchError } from "../containerizer.ts";
-import { ignoreErrors } from "../host/files.ts";
 import { isAlive } from "../supervisor/ends.ts";
 import { findProgram } from "../supervisor/host-tools.ts";
 import type { Confined, JoinedNamespaces } from "../supervisor/isolation.ts";

@@ -1,7 +1,7 @@
 /** Puts back the limits that another program has changed in a container's cgroup. */
 
-import { readIfReadable } from "../host/files.ts";
-import { REPAIR_EVERY_MS } from "../host/waiting.ts";
+import { readIfReadable } from "../../system/files.ts";
+import { REPAIR_EVERY_MS } from "../../system/waiting.ts";
 import { optionalAmount, writeCgroupFile } from "./cgroup-file.ts";
 import { controllersOf, directoryOf, type Hierarchy } from "./hierarchy.ts";
 

@@ -7,8 +7,8 @@
 import { existsSync, readFileSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { ignoreErrors } from "../../system/files.ts";
 import { describeLaunchError, type LaunchError } from "../containerizer.ts";
-import { ignoreErrors } from "../host/files.ts";
 import { signalProcess } from "../supervisor/isolation.ts";
 import { writeCgroupFile } from "./cgroup-file.ts";
 import { processesIn } from "./controllers/freezer.ts";

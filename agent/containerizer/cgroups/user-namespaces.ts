@@ -4,8 +4,8 @@
  */
 import { join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { readIfReadable, writePrivate } from "../../system/files.ts";
 import type { ContainerId, LaunchError, UserRange } from "../containerizer.ts";
-import { readIfReadable, writePrivate } from "../host/files.ts";
 import type { Preparation } from "../supervisor/isolation.ts";
 
 /** The mount point of the user namespace, in the container's /dev. */

@@ -6,7 +6,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import * as v from "valibot";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { errnoOf, tryFile } from "../host/files.ts";
+import { errnoOf, tryFile } from "../../system/files.ts";
 import type { ContainerEdits, GpuDevice } from "./spec.ts";
 
 export const CDI_DIRECTORIES = ["/etc/cdi", "/var/run/cdi"];

@@ -1,7 +1,7 @@
 /** Compares CDI specs with the machine, which a reboot or a driver upgrade may have changed. */
 import { existsSync, statSync } from "node:fs";
+import { ignoreErrors } from "../../system/files.ts";
 import { numbersOf } from "../cgroups/controllers/devices.ts";
-import { ignoreErrors } from "../host/files.ts";
 import type { ContainerEdits, DeviceNode } from "./spec.ts";
 
 /**

@@ -4,16 +4,17 @@
  */
 import { rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { GPU_FAILURE, GPU_SHARE } from "../../../worker/protocol/gpu-attributes.ts";
+import { GPU_FAILURE, GPU_SHARE } from "../../../worker/protocol/agents/gpu-attributes.ts";
 import { HOUR_MS } from "../../../worker/std/periods.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { ignoreErrors, readIfReadable, replacePrivate } from "../../system/files.ts";
 import type {
   ContainerId,
   ContainerSpec,
   ContainerTermination,
   LaunchError,
 } from "../containerizer.ts";
-import { ignoreErrors, listRecords, readIfReadable, replacePrivate } from "../host/files.ts";
+import { listRecords } from "../record-folders.ts";
 import {
   CDI_DIRECTORIES,
   type CdiDevice,

@@ -10,7 +10,7 @@ import { closeSync, constants, fstatSync, openSync, readFileSync } from "node:fs
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { errnoOf } from "../host/files.ts";
+import { errnoOf } from "../../system/files.ts";
 import type { DockerError } from "./errors.ts";
 import { type Json, objectOf, parseJson, text } from "./json.ts";
 

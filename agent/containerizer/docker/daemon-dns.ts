@@ -2,7 +2,7 @@
 
 import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
-import { readIfReadable } from "../host/files.ts";
+import { readIfReadable } from "../../system/files.ts";
 import type { DnsSettings } from "../resolvers.ts";
 import { parseJson, strings } from "./json.ts";
 

@@ -13,6 +13,7 @@ import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ResourceStatistics } from "../../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { makePrivateDirectory } from "../../system/files.ts";
 import type { SpareParent, WithSpare } from "../cgroups/spare-parent.ts";
 import {
   type ContainerId,
@@ -36,7 +37,6 @@ import {
   type UsageError,
 } from "../containerizer.ts";
 import { DiskWatch, measureFolder } from "../disk-watch.ts";
-import { makePrivateDirectory } from "../host/files.ts";
 import type { WithResolvers } from "../resolvers.ts";
 import { isAlive, lost } from "../supervisor/ends.ts";
 import { hasRunnableThread } from "../supervisor/process-table.ts";

@@ -8,11 +8,14 @@ import type { IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { imageName } from "../../../worker/protocol/docker/image-name.ts";
-import { unkeptWarning } from "../../../worker/protocol/project-files.ts";
+import { unkeptWarning } from "../../../worker/protocol/files/project-files.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { errnoOf } from "../../system/files.ts";
+import { BLOCK_BYTES, BlockReader, isZero, padded, parseHeader } from "../../system/tar-blocks.ts";
+import type { Account } from "../../system/types.ts";
+import { deferred } from "../../system/waiting.ts";
 import { findBeneath, namesOf } from "../cgroups/space/beneath.ts";
 import {
-  type Account,
   type ContainerId,
   type ContainerRecord,
   type ContainerSpec,
@@ -25,10 +28,7 @@ import {
 } from "../containerizer.ts";
 import { NVIDIA_KIND } from "../devices/spec.ts";
 import { handOver } from "../hand-over.ts";
-import { errnoOf } from "../host/files.ts";
-import { deferred } from "../host/waiting.ts";
 import { type AccountFiles, FILE_BYTES_MAX, imageAccount } from "../images/accounts.ts";
-import { BLOCK_BYTES, BlockReader, isZero, padded, parseHeader } from "../images/tar-blocks.ts";
 import type { Resolvers } from "../resolvers.ts";
 import { EMPTY_COMMAND, invalidText } from "../supervisor/command-line.ts";
 import { lost } from "../supervisor/ends.ts";

@@ -7,7 +7,7 @@
 import { Agent, type IncomingMessage, request } from "node:http";
 import type { Duplex } from "node:stream";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { errnoOf } from "../host/files.ts";
+import { errnoOf } from "../../system/files.ts";
 import type { DockerError } from "./errors.ts";
 import { type Json, listOf, objectOf, parseJson, text } from "./json.ts";
 

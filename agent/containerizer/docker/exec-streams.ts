@@ -4,8 +4,8 @@ import { Socket } from "node:net";
 import type { Duplex, Readable, Writable } from "node:stream";
 import { finished } from "node:stream/promises";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { errnoOf } from "../../system/files.ts";
 import type { LaunchError } from "../containerizer.ts";
-import { errnoOf } from "../host/files.ts";
 import type { SandboxOutput } from "../supervisor/output.ts";
 
 export interface ExecStreams {

@@ -7,8 +7,9 @@ import { closeSync } from "node:fs";
 import { constants } from "node:os";
 import type { Duplex } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
-import { IGNORE_IMAGE_USER } from "../../../worker/protocol/interactive-run.ts";
+import { IGNORE_IMAGE_USER } from "../../../worker/protocol/runs/interactive-run.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { KeyedQueue } from "../../system/waiting.ts";
 import type {
   ContainerId,
   ContainerSpec,
@@ -19,7 +20,6 @@ import type {
   ResizeError,
   TerminalSize,
 } from "../containerizer.ts";
-import { KeyedQueue } from "../host/waiting.ts";
 import { signalProcess } from "../supervisor/isolation.ts";
 import { openOutput } from "../supervisor/output.ts";
 import { CONTAINER_MARK, ProcessTable, readMark } from "../supervisor/process-table.ts";

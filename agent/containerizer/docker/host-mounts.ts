@@ -3,7 +3,7 @@
  * the agent decides by real paths. It hides its own files, and applies strict isolation.
  */
 import { dirname, join, resolve } from "node:path";
-import { NAMED_VOLUME_PROBLEM, parseBind } from "../../../worker/protocol/isolation.ts";
+import { NAMED_VOLUME_PROBLEM, parseBind } from "../../../worker/protocol/tasks/isolation.ts";
 import { isWithin } from "../../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { allowedSource, clause, strictError } from "../cgroups/space/strict.ts";

@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type ImageName, imageName } from "../../../worker/protocol/docker/image-name.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { SharedJobs } from "../host/waiting.ts";
+import { SharedJobs } from "../../system/waiting.ts";
 import { type CredentialSource, credentialsFor } from "./credentials.ts";
 import { type Engine, jsonLines, query } from "./engine.ts";
 import type { DockerError } from "./errors.ts";

@@ -1,5 +1,5 @@
 /** Lenient readers for JSON from the Engine, registries and Docker's files. Pure. */
-import { ignoreErrors } from "../host/files.ts";
+import { ignoreErrors } from "../../system/files.ts";
 
 export type Json = Readonly<Record<string, unknown>>;
 

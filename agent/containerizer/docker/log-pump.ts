@@ -9,8 +9,8 @@
 import { closeSync, constants, fstatSync, openSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { errnoOf } from "../../system/files.ts";
 import type { ContainerId } from "../containerizer.ts";
-import { errnoOf } from "../host/files.ts";
 import { type Engine, query } from "./engine.ts";
 import { type Entry, entryOf, type Frame, framesOf, secondsOf } from "./exec-streams.ts";
 import type { DockerRecords, LogPosition } from "./records.ts";

@@ -6,7 +6,7 @@
 import { closeSync, constants, openSync, readSync } from "node:fs";
 import { basename } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { errnoOf, ignoreErrors } from "../host/files.ts";
+import { errnoOf, ignoreErrors } from "../../system/files.ts";
 import type { DockerContainer } from "./docker-launch.ts";
 import { EXIT_CODE_KILLED, type Inspected } from "./inspected.ts";
 

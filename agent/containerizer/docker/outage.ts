@@ -1,6 +1,6 @@
 /** Notices that the Docker daemon stays down, and which of its containers went down with it. */
 
-import { readIfReadable } from "../host/files.ts";
+import { readIfReadable } from "../../system/files.ts";
 import { identityOf } from "../supervisor/ends.ts";
 import type { ProcessIdentity } from "../supervisor/records.ts";
 import type { Engine } from "./engine.ts";

@@ -7,7 +7,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Result } from "../../../worker/std/result.ts";
-import { readIfReadable, replacePrivate } from "../host/files.ts";
+import { readIfReadable, replacePrivate } from "../../system/files.ts";
 import type { Pruned } from "../images/store.ts";
 import type { Engine } from "./engine.ts";
 import { isStatus } from "./engine-calls.ts";

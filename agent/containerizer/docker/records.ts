@@ -11,9 +11,10 @@ import { randomUUID } from "node:crypto";
 import { existsSync, linkSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ok, type Result } from "../../../worker/std/result.ts";
-import type { ContainerId, ContainerTermination, FileError, Limitation } from "../containerizer.ts";
-import { ignoreErrors, readIfExists, replacePrivate, tryFile } from "../host/files.ts";
-import { RecordFolders } from "../host/record-folders.ts";
+import { ignoreErrors, readIfExists, replacePrivate, tryFile } from "../../system/files.ts";
+import type { FileError } from "../../system/types.ts";
+import type { ContainerId, ContainerTermination, Limitation } from "../containerizer.ts";
+import { RecordFolders } from "../record-folders.ts";
 
 /**
  * CREATING: start was not requested. STARTING: it was, but the response has not been seen. INSIDE:

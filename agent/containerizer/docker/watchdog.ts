@@ -7,9 +7,9 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { scriptText } from "../../../worker/std/script-text.ts";
+import { errnoOf, writePrivate } from "../../system/files.ts";
+import { SYSTEM_PATH } from "../../system/programs.ts";
 import type { LaunchError } from "../containerizer.ts";
-import { errnoOf, writePrivate } from "../host/files.ts";
-import { SYSTEM_PATH } from "../host/programs.ts";
 import watchdogScript from "./watchdog.sh";
 
 const SCRIPT = scriptText(watchdogScript);

@@ -5,7 +5,7 @@
  * 2. The image's `USER` applies only if the command would otherwise run as root.
  */
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import type { Account } from "../containerizer.ts";
+import type { Account } from "../../system/types.ts";
 import { accountToBecome } from "../supervisor/users.ts";
 
 /** An account with all of its groups. */

@@ -6,8 +6,8 @@
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { readIfReadable } from "../host/files.ts";
-import { BARE_ENVIRONMENT } from "../host/programs.ts";
+import { readIfReadable } from "../../system/files.ts";
+import { BARE_ENVIRONMENT } from "../../system/programs.ts";
 import { findProgram } from "../supervisor/host-tools.ts";
 
 const NAME = "rimrock-default";

@@ -8,8 +8,8 @@ import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import type { ImageName } from "../../../worker/protocol/docker/image-name.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { errnoOf, ignoreErrors } from "../../system/files.ts";
 import { listOf, objectOf, text } from "../docker/json.ts";
-import { errnoOf, ignoreErrors } from "../host/files.ts";
 import { machineFacts } from "./machine.ts";
 import {
   chooseImage,

@@ -9,9 +9,11 @@
 import { chmodSync, existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { constants, hostname as machineName } from "node:os";
 import { join } from "node:path";
-import { IGNORE_IMAGE_USER } from "../../../worker/protocol/interactive-run.ts";
-import { unkeptWarning, unmountedVolumes } from "../../../worker/protocol/project-files.ts";
+import { unkeptWarning, unmountedVolumes } from "../../../worker/protocol/files/project-files.ts";
+import { IGNORE_IMAGE_USER } from "../../../worker/protocol/runs/interactive-run.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { fileError, ignoreErrors, readIfExists } from "../../system/files.ts";
+import { SYSTEM_PATH } from "../../system/programs.ts";
 import type {
   ContainerId,
   ContainerSpec,
@@ -23,8 +25,6 @@ import type {
 import { parseJson, strings, text } from "../docker/json.ts";
 import { DOCKER_SANDBOX } from "../docker/spec.ts";
 import { handOver } from "../hand-over.ts";
-import { fileError, ignoreErrors, readIfExists } from "../host/files.ts";
-import { SYSTEM_PATH } from "../host/programs.ts";
 import { BOX_FOLDERS, makeToolbox, rootOf } from "../supervisor/root-change.ts";
 import { accountIn, groupIdsIn, homeIn, type ImageAccount } from "./accounts.ts";
 import { commandOf, forRuntime } from "./command.ts";

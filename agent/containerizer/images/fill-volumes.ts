@@ -17,9 +17,9 @@ import {
 import { copyFile, link, mkdir, mkdtemp, readlink, rm, symlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { errnoOf, isEmptyDirectory, makeDirectory, tryFile } from "../../system/files.ts";
+import { runProgram } from "../../system/programs.ts";
 import type { AgentFolder, ContainerSpec, LaunchError, VolumeMount } from "../containerizer.ts";
-import { errnoOf, isEmptyDirectory, makeDirectory, tryFile } from "../host/files.ts";
-import { runProgram } from "../host/programs.ts";
 import type { LayeredTree } from "./layered-tree.ts";
 
 /** `isEphemeral`: it ends with its container, so it need not survive a power cut. */

@@ -10,8 +10,21 @@
  * Sources: OCI image-spec layer.md; the kernel's overlayfs.rst, "whiteouts and opaque directories".
  */
 import { posix } from "node:path";
-import { BLOCK_BYTES, BlockReader, type Header, padded, writeMember } from "./tar-blocks.ts";
-import { contentOf, expanded, LayerError, type Member, nextMember, sparse } from "./tar-members.ts";
+import {
+  BLOCK_BYTES,
+  BlockReader,
+  type Header,
+  padded,
+  writeMember,
+} from "../../system/tar-blocks.ts";
+import {
+  contentOf,
+  expanded,
+  LayerError,
+  type Member,
+  nextMember,
+  sparse,
+} from "../../system/tar-members.ts";
 
 /** Complete once both archives have been read. */
 export interface LayerFacts {

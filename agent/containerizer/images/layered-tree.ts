@@ -15,8 +15,8 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { errnoOf } from "../../system/files.ts";
 import type { ImageLayer } from "../containerizer.ts";
-import { errnoOf } from "../host/files.ts";
 
 export interface FoundInImage {
   readonly kind: "FOLDER" | "FILE" | "OTHER";

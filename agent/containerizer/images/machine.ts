@@ -2,7 +2,7 @@
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { endianness } from "node:os";
 import { join } from "node:path";
-import { errnoOf, readIfReadable } from "../host/files.ts";
+import { errnoOf, readIfReadable } from "../../system/files.ts";
 import { findProgram } from "../supervisor/host-tools.ts";
 import { findRootTools } from "../supervisor/root-change.ts";
 import type { MachineFacts } from "./platforms.ts";

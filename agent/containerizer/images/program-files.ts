@@ -5,10 +5,10 @@
 import { closeSync, constants, fstatSync, openSync, readlinkSync, readSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { isWithin } from "../../../worker/std/paths.ts";
+import { ignoreErrors } from "../../system/files.ts";
 import { realPath, sourcePathOf } from "../cgroups/space/volumes.ts";
 import type { ContainerSpec } from "../containerizer.ts";
 import { DOCKER_SANDBOX } from "../docker/spec.ts";
-import { ignoreErrors } from "../host/files.ts";
 import type { LayeredTree } from "./layered-tree.ts";
 
 /** A path in the container that shows a path of the host. */

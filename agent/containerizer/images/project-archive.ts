@@ -1,4 +1,4 @@
-/** Reads a project archive (`protocol/project-files.ts`), which the task's author controls. */
+/** Reads a project archive (`protocol/files/project-files.ts`), which the task's author wrote. */
 
 import { createHash } from "node:crypto";
 import { closeSync, createReadStream, fstatSync, readSync } from "node:fs";
@@ -8,7 +8,7 @@ import type {
   Content,
   EarlierFile,
   History,
-} from "../../../worker/protocol/project-files.ts";
+} from "../../../worker/protocol/files/project-files.ts";
 import { namesOf, openBeneath } from "../cgroups/space/beneath.ts";
 import { listOf, objectOf, parseJson, strings } from "../docker/json.ts";
 import { inputsOf, type ProjectFile } from "./file-kinds.ts";

@@ -6,14 +6,14 @@
 import { randomUUID } from "node:crypto";
 import { type FileHandle, open, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { storedDigestOf } from "../../../worker/protocol/blobs.ts";
 import type { ImageName } from "../../../worker/protocol/docker/image-name.ts";
-import { IMAGE_NOTES } from "../../../worker/protocol/task-output.ts";
+import { storedDigestOf } from "../../../worker/protocol/files/blobs.ts";
+import { IMAGE_NOTES } from "../../../worker/protocol/files/task-output.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { errnoOf } from "../../system/files.ts";
+import { SharedJobs } from "../../system/waiting.ts";
 import { findLogin, type RegistryLogin } from "../docker/credentials.ts";
 import { describeDockerError } from "../docker/errors.ts";
-import { errnoOf } from "../host/files.ts";
-import { SharedJobs } from "../host/waiting.ts";
 import { importArchive } from "./archive.ts";
 import { privateLayerId, readBuiltConfig } from "./built-image.ts";
 import { machineFacts } from "./machine.ts";

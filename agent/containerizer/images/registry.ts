@@ -18,9 +18,9 @@ import type { ImageName } from "../../../worker/protocol/docker/image-name.ts";
 import { USER_AGENT } from "../../../worker/protocol/user-agent.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { sendRequest } from "../../http-client/send.ts";
+import { describeTransferError, errnoOf } from "../../system/files.ts";
 import type { RegistryLogin } from "../docker/credentials.ts";
 import { listOf, objectOf, parseJson, text } from "../docker/json.ts";
-import { describeTransferError, errnoOf } from "../host/files.ts";
 import { type Descriptor, digestOf, MANIFEST_TYPES } from "./manifest.ts";
 import { DEFAULT_REGISTRY, type ImageOptions } from "./options.ts";
 

@@ -2,7 +2,7 @@
 
 import { closeSync, fstatSync, lstatSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type ArchiveEntry, SENT_RECORD } from "../../../worker/protocol/project-files.ts";
+import { type ArchiveEntry, SENT_RECORD } from "../../../worker/protocol/files/project-files.ts";
 import { namesOf, openBeneath } from "../cgroups/space/beneath.ts";
 import { objectOf, parseJson } from "../docker/json.ts";
 import { INDEX_BYTES_MAX, PATH_MAX } from "./project-archive.ts";

@@ -6,8 +6,8 @@
 import * as fs from "node:fs";
 import { join, posix } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { withFile } from "../host/files.ts";
-import { runProgram } from "../host/programs.ts";
+import { withFile } from "../../system/files.ts";
+import { runProgram } from "../../system/programs.ts";
 import { parentOf } from "./file-kinds.ts";
 import type { ArchivedEntry } from "./project-archive.ts";
 

@@ -17,9 +17,9 @@ import { createHash, randomUUID } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
 import { mkdir, open, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { errnoOf, makeDirectory, readIfExists, withFile } from "../../system/files.ts";
 import type { ImageLayer } from "../containerizer.ts";
 import { type Json, objectOf, parseJson, strings, text } from "../docker/json.ts";
-import { errnoOf, makeDirectory, readIfExists, withFile } from "../host/files.ts";
 import type { ImageConfig } from "./manifest.ts";
 
 export interface StoredImage {

@@ -7,12 +7,12 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { errnoOf } from "../host/files.ts";
-import { BARE_ENVIRONMENT, describeExit, exitOf, runProgram } from "../host/programs.ts";
+import { errnoOf } from "../../system/files.ts";
+import { BARE_ENVIRONMENT, describeExit, exitOf, runProgram } from "../../system/programs.ts";
+import { BLOCK_BYTES, parseHeader } from "../../system/tar-blocks.ts";
+import { LayerError, TRUNCATED } from "../../system/tar-members.ts";
 import { LayerMembers } from "./layer-members.ts";
 import type { ImageStore } from "./store.ts";
-import { BLOCK_BYTES, parseHeader } from "./tar-blocks.ts";
-import { LayerError, TRUNCATED } from "./tar-members.ts";
 
 /** Far above any real layer; stops decompression bombs. */
 const LAYER_BYTES_MAX = 64 * 1024 ** 3;

@@ -30,11 +30,11 @@ import {
 } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join, posix } from "node:path";
-import type { Content } from "../../../worker/protocol/project-files.ts";
+import type { Content } from "../../../worker/protocol/files/project-files.ts";
 import { isWithin } from "../../../worker/std/paths.ts";
+import { errnoOf, ignoreErrors, isEmptyDirectory } from "../../system/files.ts";
+import type { Account } from "../../system/types.ts";
 import { namesOf, openBeneath } from "../cgroups/space/beneath.ts";
-import type { Account } from "../containerizer.ts";
-import { errnoOf, ignoreErrors, isEmptyDirectory } from "../host/files.ts";
 import { parentOf } from "./file-kinds.ts";
 import { type ArchivedEntry, digestOfFile, type ProjectArchive } from "./project-archive.ts";
 import { readRecord, type Sent, writeRecord } from "./sent-record.ts";

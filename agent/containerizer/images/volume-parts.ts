@@ -8,13 +8,14 @@ import {
   type MountPoint,
   NOT_UPDATED,
   unmountedVolumes,
-} from "../../../worker/protocol/project-files.ts";
+} from "../../../worker/protocol/files/project-files.ts";
 import { formatCount } from "../../../worker/std/readable.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { textHash } from "../../../worker/std/text-hash.ts";
+import { errnoOf, makeDirectory } from "../../system/files.ts";
+import type { Account } from "../../system/types.ts";
 import { findBeneath, namesOf, openBeneath } from "../cgroups/space/beneath.ts";
-import type { Account, ContainerSpec, LaunchError, VolumeMount } from "../containerizer.ts";
-import { errnoOf, makeDirectory } from "../host/files.ts";
+import type { ContainerSpec, LaunchError, VolumeMount } from "../containerizer.ts";
 import { fillVolumes } from "./fill-volumes.ts";
 import type { LayeredTree } from "./layered-tree.ts";
 import { withArchive } from "./project-archive.ts";

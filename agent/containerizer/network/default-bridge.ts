@@ -7,11 +7,11 @@
 
 import { statSync } from "node:fs";
 import { networkInterfaces } from "node:os";
-import { BRIDGE_NETWORK } from "../../../worker/protocol/networks.ts";
+import { BRIDGE_NETWORK } from "../../../worker/protocol/tasks/networks.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { addressIn, overlaps, rangeOf } from "../../../worker/std/subnets.ts";
+import { readIfReadable } from "../../system/files.ts";
 import { objectOf } from "../docker/json.ts";
-import { readIfReadable } from "../host/files.ts";
 import { type PluginConfig, type PluginList, PORTMAP } from "./network-file.ts";
 import type { NetworkOptions } from "./options.ts";
 

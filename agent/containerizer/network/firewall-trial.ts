@@ -1,6 +1,6 @@
 /** Tries rules like those of the CNI plugins, in a temporary network namespace. */
 import { spawnSync } from "node:child_process";
-import { BARE_ENVIRONMENT, SYSTEM_PATH } from "../host/programs.ts";
+import { BARE_ENVIRONMENT, SYSTEM_PATH } from "../../system/programs.ts";
 
 const RULES = `*nat
 -A POSTROUTING -m mark --mark 1 -m comment --comment trial -j MASQUERADE

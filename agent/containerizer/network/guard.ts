@@ -5,12 +5,12 @@
  */
 
 import { halvesOf } from "../../../worker/protocol/link/peers.ts";
-import { PRIVATE_NETWORK } from "../../../worker/protocol/networks.ts";
+import { PRIVATE_NETWORK } from "../../../worker/protocol/tasks/networks.ts";
 import { defined } from "../../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../../system/programs.ts";
 import type { CapabilityName, ContainerSpec } from "../containerizer.ts";
 import { type Json, listOf, objectOf, text } from "../docker/json.ts";
-import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../host/programs.ts";
 import { findProgram } from "../supervisor/host-tools.ts";
 import { DEFAULT_PRIVATE_RANGE, isBuiltInBridge, rangeConflict } from "./default-bridge.ts";
 import {

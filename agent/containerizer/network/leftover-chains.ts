@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../host/programs.ts";
+import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../../system/programs.ts";
 import { findProgram } from "../supervisor/host-tools.ts";
 import { FIREWALLS, type Firewall, readRules } from "./machine-view.ts";
 import { leftoverChains } from "./rule-repair.ts";

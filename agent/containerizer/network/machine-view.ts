@@ -1,9 +1,9 @@
 /** The machine's firewall rules and interfaces, each read at most once, and only if needed. */
 
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { ignoreErrors } from "../../system/files.ts";
+import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../../system/programs.ts";
 import { type Json, listOf, objectOf } from "../docker/json.ts";
-import { ignoreErrors } from "../host/files.ts";
-import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../host/programs.ts";
 
 const READ_TIMEOUT_MS = 10_000;
 

@@ -7,7 +7,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { scriptText } from "../../../worker/std/script-text.ts";
-import { BARE_ENVIRONMENT, describeExit, exitOf } from "../host/programs.ts";
+import { BARE_ENVIRONMENT, describeExit, exitOf } from "../../system/programs.ts";
 import { isAlive } from "../supervisor/ends.ts";
 import { signalProcess } from "../supervisor/isolation.ts";
 import { bootId, readProcess } from "../supervisor/process-table.ts";

@@ -13,10 +13,12 @@ import { readdirSync, readlinkSync } from "node:fs";
 import { isIPv4 } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { isOnPrivateNetwork, PRIVATE_NETWORK } from "../../../worker/protocol/networks.ts";
-import { segmentationOf } from "../../../worker/protocol/segments.ts";
+import { isOnPrivateNetwork, PRIVATE_NETWORK } from "../../../worker/protocol/tasks/networks.ts";
+import { segmentationOf } from "../../../worker/protocol/tasks/segments.ts";
 import { defined } from "../../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { errnoOf, fileError, ignoreErrors } from "../../system/files.ts";
+import { KeyedQueue } from "../../system/waiting.ts";
 import type {
   CapabilityName,
   ContainerId,
@@ -30,8 +32,6 @@ import type {
   Recovery,
 } from "../containerizer.ts";
 import { ForwardingContainerizer } from "../forwarding.ts";
-import { errnoOf, fileError, ignoreErrors } from "../host/files.ts";
-import { KeyedQueue } from "../host/waiting.ts";
 import type { WithResolvers } from "../resolvers.ts";
 import { type AttachmentRecord, Attachments, failed, PLUGIN_TIMEOUT_MS } from "./attachments.ts";
 import { guardPort, mayForgePackets, needsGuard, portsToGuard } from "./guard.ts";

@@ -5,11 +5,11 @@
 
 import { constants, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { BRIDGE_NETWORK, PRIVATE_NETWORK } from "../../../worker/protocol/networks.ts";
 import type { AgentNetwork } from "../../../worker/protocol/rimrock/checks.ts";
+import { BRIDGE_NETWORK, PRIVATE_NETWORK } from "../../../worker/protocol/tasks/networks.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { canAccess, ignoreErrors, tryFile } from "../host/files.ts";
-import { SYSTEM_PATH } from "../host/programs.ts";
+import { canAccess, ignoreErrors, tryFile } from "../../system/files.ts";
+import { SYSTEM_PATH } from "../../system/programs.ts";
 import {
   DEFAULT_PRIVATE_RANGE,
   defaultBridge,

@@ -9,8 +9,8 @@
 import { closeSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../../system/programs.ts";
 import { parseJson, text } from "../docker/json.ts";
-import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../host/programs.ts";
 
 /** A daemon that a plugin starts must not inherit the lock. */
 const WITHOUT_LOCK = 'exec "$@" 3<&-';

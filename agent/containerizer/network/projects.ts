@@ -1,6 +1,6 @@
 /** How a namespace becomes a member of the private network. See `agent/private-network`. */
 
-import type { OpenPort } from "../../../worker/protocol/segments.ts";
+import type { OpenPort } from "../../../worker/protocol/tasks/segments.ts";
 import type { Result } from "../../../worker/std/result.ts";
 import type { ContainerId } from "../containerizer.ts";
 import type { ProcessIdentity } from "../supervisor/records.ts";

@@ -2,8 +2,8 @@
 
 import { isIPv6 } from "node:net";
 import { ok, type Result } from "../../../worker/std/result.ts";
+import { readIfReadable } from "../../system/files.ts";
 import { type Json, listOf, objectOf, text } from "../docker/json.ts";
-import { readIfReadable } from "../host/files.ts";
 import { FIREWALLS, type Firewall, type MachineView, type Rule } from "./machine-view.ts";
 import type { PluginConfig } from "./network-file.ts";
 import { addressesIn } from "./plugin-messages.ts";

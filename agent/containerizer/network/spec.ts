@@ -1,7 +1,7 @@
 /** The containerizer contract's part about networks. No Node types: the core imports it. */
 
 import type { Admission, PeerMember } from "../../../worker/protocol/link/peers.ts";
-import type { Segmentation } from "../../../worker/protocol/segments.ts";
+import type { Segmentation } from "../../../worker/protocol/tasks/segments.ts";
 import type { NetworkInfo } from "../../../worker/protocol/v1/mesos.ts";
 import type { ContainerId } from "../container-id.ts";
 

@@ -2,15 +2,11 @@
  * The `process` containerizer: no isolation, any Linux host, any user. It accepts limits but does
  * not enforce them. Start from this file when adding a containerizer.
  */
-import { NEEDS_CGROUPS } from "../../../worker/protocol/networks.ts";
+import { NEEDS_CGROUPS } from "../../../worker/protocol/tasks/networks.ts";
 import type { ResourceStatistics } from "../../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import type {
-  ContainerizerModule,
-  ContainerSpec,
-  FileError,
-  LaunchError,
-} from "../containerizer.ts";
+import type { FileError } from "../../system/types.ts";
+import type { ContainerizerModule, ContainerSpec, LaunchError } from "../containerizer.ts";
 import { processLimits } from "../supervisor/command-line.ts";
 import {
   type Confined,

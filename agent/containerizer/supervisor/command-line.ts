@@ -11,15 +11,10 @@
 
 import { basename } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import type {
-  Account,
-  ContainerSpec,
-  LaunchError,
-  ProcessLimit,
-  RootFileSystem,
-} from "../containerizer.ts";
+import { SYSTEM_PATH } from "../../system/programs.ts";
+import type { Account } from "../../system/types.ts";
+import type { ContainerSpec, LaunchError, ProcessLimit, RootFileSystem } from "../containerizer.ts";
 import { needsLockedMemory } from "../devices/spec.ts";
-import { SYSTEM_PATH } from "../host/programs.ts";
 import { findProgram, type HostTools } from "./host-tools.ts";
 import type { Entry } from "./isolation.ts";
 import { CONTAINER_MARK } from "./process-table.ts";

@@ -1,6 +1,8 @@
 /** The in-memory state of a supervised container, until it is removed. */
 import { readlinkSync } from "node:fs";
 import { basename } from "node:path";
+import { ignoreErrors, readIfReadable } from "../../system/files.ts";
+import { deferred } from "../../system/waiting.ts";
 import type {
   ContainerId,
   ContainerTermination,
@@ -8,8 +10,6 @@ import type {
   Limitation,
   TerminalSize,
 } from "../containerizer.ts";
-import { ignoreErrors, readIfReadable } from "../host/files.ts";
-import { deferred } from "../host/waiting.ts";
 import type { StopSignal } from "../images/spec.ts";
 import { isAlive } from "./ends.ts";
 import { type Confined, type Isolation, signalProcess } from "./isolation.ts";

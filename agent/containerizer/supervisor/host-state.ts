@@ -1,6 +1,6 @@
 /** Decides whether namespaces that were made in advance still show the host as new ones would. */
 import { readFileSync, statSync } from "node:fs";
-import { ignoreErrors } from "../host/files.ts";
+import { ignoreErrors } from "../../system/files.ts";
 
 /** The text of /proc/self/mountinfo; undefined if unreadable. */
 export function hostMounts(): string | undefined {

@@ -3,8 +3,8 @@
 import { constants } from "node:fs";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { shellQuoted } from "../../../worker/std/shell-words.ts";
-import { canAccess } from "../host/files.ts";
-import { succeeds } from "../host/programs.ts";
+import { canAccess } from "../../system/files.ts";
+import { succeeds } from "../../system/programs.ts";
 import { originalOpenFiles } from "./open-files.ts";
 
 export interface HostTools {

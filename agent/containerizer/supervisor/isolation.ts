@@ -4,18 +4,17 @@
  */
 import type { ResourceStatistics } from "../../../worker/protocol/v1/mesos.ts";
 import type { Result } from "../../../worker/std/result.ts";
+import { ignoreErrors } from "../../system/files.ts";
+import type { Account, FileError } from "../../system/types.ts";
 import type {
-  Account,
   ContainerId,
   ContainerSpec,
   ContainerTotals,
-  FileError,
   LaunchError,
   Limitation,
   ResourceLimits,
   UserRange,
 } from "../containerizer.ts";
-import { ignoreErrors } from "../host/files.ts";
 import type { Place, StartedRecord } from "./records.ts";
 import type { RuntimeCall } from "./waiter.ts";
 

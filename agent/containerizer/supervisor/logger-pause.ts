@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readlinkSync, type Stats, statSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { ignoreErrors, readIfReadable } from "../host/files.ts";
+import { ignoreErrors, readIfReadable } from "../../system/files.ts";
 import { LOGGER_NAME } from "./logger.ts";
 import { ProcessTable } from "./process-table.ts";
 

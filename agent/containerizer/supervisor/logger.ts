@@ -16,8 +16,8 @@ import { closeSync, constants, fchmodSync, openSync, readlinkSync, statSync } fr
 import { setTimeout as sleep } from "node:timers/promises";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { scriptText } from "../../../worker/std/script-text.ts";
+import { errnoOf, ignoreErrors, readIfReadable } from "../../system/files.ts";
 import type { LaunchError } from "../containerizer.ts";
-import { errnoOf, ignoreErrors, readIfReadable } from "../host/files.ts";
 import { identityOf, isAlive, signalName } from "./ends.ts";
 import { quotedAll, SYSTEM_PATH } from "./host-tools.ts";
 import { MACHINE_DESCRIPTOR } from "./instructions.ts";

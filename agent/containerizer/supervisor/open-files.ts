@@ -3,8 +3,8 @@
  * that use select(2), or that loop over all possible descriptors, fail or stall with such a limit.
  */
 import { readFileSync, readlinkSync } from "node:fs";
+import { ignoreErrors } from "../../system/files.ts";
 import type { ProcessLimit } from "../containerizer.ts";
-import { ignoreErrors } from "../host/files.ts";
 
 export interface ProcessLimits {
   readonly soft: number;

@@ -12,8 +12,9 @@ import {
 } from "node:fs";
 import { isAbsolute, join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import type { Account, LaunchError, StandardStreams } from "../containerizer.ts";
-import { errnoOf, ignoreErrors } from "../host/files.ts";
+import { errnoOf, ignoreErrors } from "../../system/files.ts";
+import type { Account } from "../../system/types.ts";
+import type { LaunchError, StandardStreams } from "../containerizer.ts";
 
 const { O_APPEND, O_CREAT, O_NOFOLLOW, O_NONBLOCK, O_WRONLY } = constants;
 

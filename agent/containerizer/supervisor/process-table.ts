@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { endianness } from "node:os";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { errnoOf, ignoreErrors } from "../host/files.ts";
+import { errnoOf, ignoreErrors } from "../../system/files.ts";
 
 /** The environment variable that names a process's container. */
 export const CONTAINER_MARK = "RIMROCK_CONTAINER_ID";

@@ -25,15 +25,21 @@ import {
 import { join } from "node:path";
 import { ok, type Result } from "../../../worker/std/result.ts";
 import {
+  ignoreErrors,
+  makeDirectory,
+  readIfExists,
+  tryFile,
+  writePrivate,
+} from "../../system/files.ts";
+import { deleteFile } from "../../system/quick-delete.ts";
+import type { FileError } from "../../system/types.ts";
+import {
   type ContainerId,
   type ContainerTotals,
   containerId,
-  type FileError,
   type Limitation,
 } from "../containerizer.ts";
-import { ignoreErrors, makeDirectory, readIfExists, tryFile, writePrivate } from "../host/files.ts";
-import { deleteFile } from "../host/quick-delete.ts";
-import { RecordFolders } from "../host/record-folders.ts";
+import { RecordFolders } from "../record-folders.ts";
 import { parseStat } from "./process-table.ts";
 import { type CommandEnd, parseCpuSeconds, parseEnded } from "./script.ts";
 

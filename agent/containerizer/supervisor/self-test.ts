@@ -2,6 +2,7 @@
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { makePrivateDirectory } from "../../system/files.ts";
 import {
   type ContainerId,
   type Containerizer,
@@ -11,7 +12,6 @@ import {
   describeTermination,
   generatedId,
 } from "../containerizer.ts";
-import { makePrivateDirectory } from "../host/files.ts";
 import { findHostTools } from "./host-tools.ts";
 import type { Isolation } from "./isolation.ts";
 import { SupervisedContainerizer } from "./supervised-containerizer.ts";

@@ -13,8 +13,10 @@ import { isAbsolute } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ResourceStatistics } from "../../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { makePrivateDirectory } from "../../system/files.ts";
+import type { Account } from "../../system/types.ts";
+import { KeyedQueue } from "../../system/waiting.ts";
 import {
-  type Account,
   type ContainerId,
   type Containerizer,
   type ContainerNotRunning,
@@ -35,8 +37,6 @@ import {
   type UpdateError,
   type UsageError,
 } from "../containerizer.ts";
-import { makePrivateDirectory } from "../host/files.ts";
-import { KeyedQueue } from "../host/waiting.ts";
 import type { StopSignal } from "../images/spec.ts";
 import { type CommandPlan, commandLine } from "./command-line.ts";
 import { Container, killProcesses, killSupervisor, signalCommands } from "./container.ts";

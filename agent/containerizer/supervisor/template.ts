@@ -12,9 +12,9 @@ import { spawn } from "node:child_process";
 import { closeSync, openSync, unlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { errnoOf } from "../../system/files.ts";
+import { BARE_ENVIRONMENT, captureProgram, describeExit, exitOf } from "../../system/programs.ts";
 import type { LaunchError } from "../containerizer.ts";
-import { errnoOf } from "../host/files.ts";
-import { BARE_ENVIRONMENT, captureProgram, describeExit, exitOf } from "../host/programs.ts";
 import { fingerprintOf, hostMounts, isFollowed } from "./host-state.ts";
 
 export interface TemplatePlan {

@@ -10,9 +10,9 @@
 import { statSync } from "node:fs";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { shellQuoted } from "../../../worker/std/shell-words.ts";
+import { ignoreErrors, readIfReadable } from "../../system/files.ts";
+import { succeeds } from "../../system/programs.ts";
 import type { TerminalSize } from "../containerizer.ts";
-import { ignoreErrors, readIfReadable } from "../host/files.ts";
-import { succeeds } from "../host/programs.ts";
 import { type HostTools, quotedAll } from "./host-tools.ts";
 
 /** Marks the command line of the shell that sets the first size. */

@@ -2,11 +2,12 @@
 
 import { execFile, spawnSync } from "node:child_process";
 import { userInfo } from "node:os";
-import { GROUP_VARIABLE } from "../../../worker/protocol/slurm-job.ts";
+import { GROUP_VARIABLE } from "../../../worker/protocol/agents/slurm-job.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import type { Account, ContainerSpec, LaunchError, UserRange } from "../containerizer.ts";
-import { errnoOf, ignoreErrors, readIfExists, tryFile } from "../host/files.ts";
-import { BARE_ENVIRONMENT } from "../host/programs.ts";
+import { errnoOf, ignoreErrors, readIfExists, tryFile } from "../../system/files.ts";
+import { BARE_ENVIRONMENT } from "../../system/programs.ts";
+import type { Account } from "../../system/types.ts";
+import type { ContainerSpec, LaunchError, UserRange } from "../containerizer.ts";
 
 const PASSWD = "/etc/passwd";
 

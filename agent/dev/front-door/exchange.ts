@@ -12,7 +12,7 @@
 import type { ClientRequest, IncomingMessage, ServerResponse } from "node:http";
 import type { Readable } from "node:stream";
 import { createGzip, gzip } from "node:zlib";
-import { writeChunk } from "../../host/write-chunk.ts";
+import { writeChunk } from "../../host/http/write-chunk.ts";
 import { RequestBody } from "./body.ts";
 import { type CallMerger, type HeldCall, mergeableType } from "./call-merger.ts";
 import { type Refusal, refuse } from "./errors.ts";

@@ -14,9 +14,9 @@ import {
   TICKET_HEADER,
 } from "../../../worker/protocol/front-door.ts";
 import { LIBMESOS_HEADER } from "../../../worker/protocol/libmesos.ts";
-import { acceptsGzip, GZIP_LEAST_BYTES } from "../../host/accepts-gzip.ts";
-import { pageHost } from "../../host/page-host.ts";
-import { clientOf } from "../../host/trusted-proxies.ts";
+import { acceptsGzip, GZIP_LEAST_BYTES } from "../../host/http/accepts-gzip.ts";
+import { pageHost } from "../../host/http/page-host.ts";
+import { clientOf } from "../../host/http/trusted-proxies.ts";
 import type { Refusal } from "./errors.ts";
 
 export type RequestHead =

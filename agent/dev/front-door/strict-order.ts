@@ -1,11 +1,11 @@
 /** Reads the body of a POST to the strict mode's control endpoint. */
-import { DAILY_LIMITS } from "../../../worker/protocol/free-plan.ts";
+import { DAILY_LIMITS } from "../../../worker/protocol/cloudflare/free-plan.ts";
 import {
   CONNECTION_KINDS,
   OBJECT_KINDS,
   STRICT_DEFAULTS,
   type StrictOrder,
-} from "../../../worker/protocol/strict.ts";
+} from "../../../worker/protocol/cloudflare/strict.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 
 /** 1.5 times this still fits a timer. */

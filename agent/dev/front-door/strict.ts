@@ -15,7 +15,7 @@ import {
   type StrictSettings,
   type WorkerMeter,
   type WorkerOrder,
-} from "../../../worker/protocol/strict.ts";
+} from "../../../worker/protocol/cloudflare/strict.ts";
 import { prng } from "../../../worker/std/prng.ts";
 import { headOf, isLoopback } from "./head.ts";
 import { parseOrder } from "./strict-order.ts";

@@ -1,7 +1,7 @@
 /** Runs the user's `docker` command, which knows their daemon, context and credentials. */
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { errnoOf } from "../../containerizer/host/files.ts";
-import { captureProgram } from "../../containerizer/host/programs.ts";
+import { errnoOf } from "../../system/files.ts";
+import { captureProgram } from "../../system/programs.ts";
 
 /** A daemon that is suspended accepts a call, and never responds. */
 const TIMEOUT_MS = 60_000;

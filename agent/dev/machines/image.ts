@@ -2,9 +2,9 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { createInterface } from "node:readline";
-import { FEATURE_PACKAGES } from "../../../worker/protocol/packages.ts";
+import { FEATURE_PACKAGES } from "../../../worker/protocol/agents/packages.ts";
 import { textHash } from "../../../worker/std/text-hash.ts";
-import { exitOf } from "../../containerizer/host/programs.ts";
+import { exitOf } from "../../system/programs.ts";
 import { docker } from "./docker.ts";
 import install from "./install.sh";
 

@@ -2,7 +2,7 @@
 import { realpathSync } from "node:fs";
 import { hostname } from "node:os";
 import { textHash } from "../../../worker/std/text-hash.ts";
-import { ignoreErrors } from "../../containerizer/host/files.ts";
+import { ignoreErrors } from "../../system/files.ts";
 import { docker, dockerLines } from "./docker.ts";
 import { temporaryImage } from "./image.ts";
 import { readRecord } from "./record.ts";

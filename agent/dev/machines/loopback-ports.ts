@@ -7,8 +7,8 @@ import { once } from "node:events";
 import { type AddressInfo, createConnection, createServer } from "node:net";
 import type { Duplex } from "node:stream";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { errnoOf } from "../../containerizer/host/files.ts";
 import type { OuterPort } from "../../gateway/outer-ports.ts";
+import { errnoOf } from "../../system/files.ts";
 import { LOCAL_HOST } from "../local-agent.ts";
 import { joinSocket, sendDatagram, TCP_OPTIONS, type ToMachine } from "./requests.ts";
 

@@ -1,7 +1,7 @@
 /** The file docker.json in a data folder, which names what its cluster has in Docker. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { writeWholeFile } from "../../host/whole-file.ts";
+import { writeWholeFile } from "../../system/whole-file.ts";
 
 export interface MachineRecord {
   /** In the names and labels of the cluster's containers, volumes and network. */

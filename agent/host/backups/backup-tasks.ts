@@ -5,7 +5,6 @@
 
 import { existsSync, lstatSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { confinementOf } from "../../../worker/protocol/isolation.ts";
 import { KNOWN } from "../../../worker/protocol/known-messages.ts";
 import type { BackupTerms } from "../../../worker/protocol/rimrock/sharing.ts";
 import {
@@ -16,23 +15,24 @@ import {
   seriesOperands,
   type VolumeBackup,
 } from "../../../worker/protocol/services/backups.ts";
+import { confinementOf } from "../../../worker/protocol/tasks/isolation.ts";
 import type { Result } from "../../../worker/std/result.ts";
 import type { ContainerId, ContainerTermination } from "../../containerizer/containerizer.ts";
-import { isEmptyDirectory } from "../../containerizer/host/files.ts";
-import { BARE_ENVIRONMENT, removeTree, runProgram } from "../../containerizer/host/programs.ts";
 import type { CheckResult } from "../../core/check-plan.ts";
 import { commandEnvironment } from "../../core/container-spec.ts";
 import type { Launch } from "../../core/effect.ts";
 import { volumeState } from "../../core/operations.ts";
 import { isLive, type VolumeName } from "../../core/rows.ts";
 import type { AgentState } from "../../core/state.ts";
+import { isEmptyDirectory } from "../../system/files.ts";
+import { BARE_ENVIRONMENT, removeTree, runProgram } from "../../system/programs.ts";
 import {
   isEstablished,
   makeScratchFolder,
   markEstablished,
   replaceVolume,
   volumePath,
-} from "../volumes.ts";
+} from "../volumes/volumes.ts";
 import { type Candidate, checkedHistory, expiredBy, suspicionOf } from "./history.ts";
 import { Repository } from "./repository.ts";
 import { prepareRestic, runModestly, volumeNameOf } from "./restic.ts";

@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { NEWER_RESTIC } from "../../../worker/protocol/packages.ts";
+import { NEWER_RESTIC } from "../../../worker/protocol/agents/packages.ts";
 import type { BackupTerms } from "../../../worker/protocol/rimrock/sharing.ts";
 import { copyTag, tagValue, type VolumeBackup } from "../../../worker/protocol/services/backups.ts";
 import { type Restic, type ResticExit, volumeNameOf } from "./restic.ts";

@@ -2,10 +2,10 @@
 
 import { constants } from "node:fs";
 import { join } from "node:path";
-import { NEWER_RESTIC, RESTIC_VERSION_MIN } from "../../../worker/protocol/packages.ts";
-import { canAccess } from "../../containerizer/host/files.ts";
-import { SYSTEM_PATH } from "../../containerizer/host/programs.ts";
-import { versionBelow } from "../../containerizer/host/versions.ts";
+import { NEWER_RESTIC, RESTIC_VERSION_MIN } from "../../../worker/protocol/agents/packages.ts";
+import { canAccess } from "../../system/files.ts";
+import { SYSTEM_PATH } from "../../system/programs.ts";
+import { versionBelow } from "../../system/versions.ts";
 
 export function findRestic(): string | undefined {
   return `${process.env.PATH}:${SYSTEM_PATH}`

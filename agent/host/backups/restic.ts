@@ -8,15 +8,10 @@ import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, realpathSync, statSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { createInterface } from "node:readline";
-import type { Confinement } from "../../../worker/protocol/isolation.ts";
+import type { Confinement } from "../../../worker/protocol/tasks/isolation.ts";
 import { allowedSource } from "../../containerizer/cgroups/space/strict.ts";
-import { ignoreErrors } from "../../containerizer/host/files.ts";
-import {
-  BARE_ENVIRONMENT,
-  captureProgram,
-  describeExit,
-  exitOf,
-} from "../../containerizer/host/programs.ts";
+import { ignoreErrors } from "../../system/files.ts";
+import { BARE_ENVIRONMENT, captureProgram, describeExit, exitOf } from "../../system/programs.ts";
 import { loaderOf } from "./loader.ts";
 import { findRestic } from "./restic-program.ts";
 

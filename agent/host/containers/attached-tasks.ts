@@ -17,9 +17,9 @@ import type {
   ContainerSpec,
   Launched,
 } from "../../containerizer/containerizer.ts";
-import { deferred } from "../../containerizer/host/waiting.ts";
 import type { RunRow } from "../../core/rows.ts";
 import { decodeStored } from "../../core/stored.ts";
+import { deferred } from "../../system/waiting.ts";
 import { openPipes } from "./input.ts";
 import { type OutputReader, PipedOutput, untilEnded } from "./output.ts";
 

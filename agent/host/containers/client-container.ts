@@ -13,7 +13,7 @@ import {
   containerId,
   generatedId,
 } from "../../containerizer/containerizer.ts";
-import { ignoreErrors, makeDirectory, replacePrivate } from "../../containerizer/host/files.ts";
+import { ignoreErrors, makeDirectory, replacePrivate } from "../../system/files.ts";
 import type { PipedOutput } from "./output.ts";
 
 /** The agent's ends of a session's streams. */

@@ -14,7 +14,7 @@ import { Socket } from "node:net";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { ContainerId, StandardStreams } from "../../containerizer/containerizer.ts";
-import { errnoOf, ignoreErrors, makeDirectory } from "../../containerizer/host/files.ts";
+import { errnoOf, ignoreErrors, makeDirectory } from "../../system/files.ts";
 
 const { O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_RDWR, O_WRONLY } = constants;
 

@@ -11,17 +11,17 @@ import {
 import { basename, dirname, join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import {
-  type Account,
   type ContainerId,
   type ContainerSpec,
   describeLaunchError,
 } from "../../containerizer/containerizer.ts";
-import { errnoOf, ignoreErrors } from "../../containerizer/host/files.ts";
-import { captureProgram } from "../../containerizer/host/programs.ts";
 import { findUser, isUnprivileged, ownerOf } from "../../containerizer/supervisor/users.ts";
 import { amountOf } from "../../core/amount.ts";
 import { DEFAULT_PATH } from "../../core/container-spec.ts";
 import { imageParts } from "../../core/mesos-image.ts";
+import { errnoOf, ignoreErrors } from "../../system/files.ts";
+import { captureProgram } from "../../system/programs.ts";
+import type { Account } from "../../system/types.ts";
 import { checkUris } from "../fetcher/fetcher.ts";
 import type { FetchPlaces } from "../fetcher/plan.ts";
 import type { ContainerCallError, SessionPipes } from "./client-container.ts";

@@ -15,8 +15,8 @@ import {
 } from "node:fs";
 import type { Socket } from "node:net";
 import { join } from "node:path";
-import { ignoreErrors } from "../../containerizer/host/files.ts";
-import { deferred } from "../../containerizer/host/waiting.ts";
+import { ignoreErrors } from "../../system/files.ts";
+import { deferred } from "../../system/waiting.ts";
 
 interface OutputPiece {
   readonly stream: "STDOUT" | "STDERR";

@@ -1,6 +1,6 @@
 /** The containers of tasks and executors, as parents of clients' containers. */
 
-import { type Confinement, confinementOf } from "../../../worker/protocol/isolation.ts";
+import { type Confinement, confinementOf } from "../../../worker/protocol/tasks/isolation.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import type {
   ContainerGroup,
@@ -22,9 +22,9 @@ import {
   groupNetwork,
   type TaskDefaults,
   userOf,
-} from "../container-specs.ts";
+} from "../launch/container-specs.ts";
 import { sandboxPath } from "../sandbox.ts";
-import { volumeMounts } from "../volumes.ts";
+import { volumeMounts } from "../volumes/volumes.ts";
 import { attachedNameOf, isAttached } from "./attached-tasks.ts";
 import type { ContainerChain } from "./client-container.ts";
 

@@ -12,8 +12,8 @@ import { rmSync } from "node:fs";
 import { type FileHandle, open, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { errnoOf, makeDirectory, withFile } from "../../containerizer/host/files.ts";
-import { whenAborted } from "../../containerizer/host/waiting.ts";
+import { errnoOf, makeDirectory, withFile } from "../../system/files.ts";
+import { whenAborted } from "../../system/waiting.ts";
 
 /** Writes the file; the error is a clause. */
 type Download = (file: FileHandle, signal: AbortSignal) => Promise<Result<void, string>>;

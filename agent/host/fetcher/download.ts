@@ -5,9 +5,9 @@ import type { IncomingMessage } from "node:http";
 import type { Readable } from "node:stream";
 import { USER_AGENT } from "../../../worker/protocol/user-agent.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { describeTransferError } from "../../containerizer/host/files.ts";
 import type { Outward } from "../../http-client/outward.ts";
 import { sendRequest } from "../../http-client/send.ts";
+import { describeTransferError } from "../../system/files.ts";
 
 export interface DownloadLimits {
   /** A download fails after this long without a byte. */

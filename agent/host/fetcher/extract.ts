@@ -21,8 +21,8 @@ import { chmod, type FileHandle, mkdir, open } from "node:fs/promises";
 import { basename } from "node:path";
 import { createInterface } from "node:readline";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { errnoOf, withFile } from "../../containerizer/host/files.ts";
-import { type ProgramOptions, removeTree, runProgram } from "../../containerizer/host/programs.ts";
+import { errnoOf, withFile } from "../../system/files.ts";
+import { type ProgramOptions, removeTree, runProgram } from "../../system/programs.ts";
 import { writeBounded } from "./download.ts";
 import type { ArchiveKind } from "./plan.ts";
 

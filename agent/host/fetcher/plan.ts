@@ -1,7 +1,7 @@
 /** Plans the fetch of one URI: source, file name, unpacking (semantics.md#fetching). Pure. */
 
-import { storedDigestOf } from "../../../worker/protocol/blobs.ts";
-import { withoutUriPasswords } from "../../../worker/protocol/secrets.ts";
+import { storedDigestOf } from "../../../worker/protocol/files/blobs.ts";
+import { withoutUriPasswords } from "../../../worker/protocol/tasks/secrets.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { folderNames, isFolderName } from "../folders.ts";

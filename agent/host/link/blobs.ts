@@ -1,13 +1,13 @@
-/** Downloads what the cluster stores for a role (`protocol/blobs.ts`), with the machine's token. */
+/** Downloads a role's stored blobs (`protocol/files/blobs.ts`), with the machine's token. */
 
 import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { gunzip } from "node:zlib";
-import { PART_BYTES } from "../../../worker/protocol/blobs.ts";
+import { PART_BYTES } from "../../../worker/protocol/files/blobs.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { errnoOf } from "../../containerizer/host/files.ts";
 import type { RoleBlobs } from "../../containerizer/images/spec.ts";
+import { errnoOf } from "../../system/files.ts";
 import { type Poster, postErrorText, refusalOf } from "./poster.ts";
 
 /** For one part, which allows for 14 kB/s. */

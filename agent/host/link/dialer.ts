@@ -1,9 +1,9 @@
 /** Opens WebSockets with the same proxy, certificates, headers and token as the link's POSTs. */
 import { WebSocket } from "ws";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { errnoOf } from "../../containerizer/host/files.ts";
 import { agentHeaders, type ExtraHeaders } from "../../http-client/headers.ts";
 import type { Outward } from "../../http-client/outward.ts";
+import { errnoOf } from "../../system/files.ts";
 import type { ClockWatch } from "./clock-watch.ts";
 import {
   ANSWER_BYTES_MAX,

@@ -11,8 +11,8 @@ import { dirname, join } from "node:path";
 import { textToSign } from "../../../worker/protocol/link/keys.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { errnoOf } from "../../containerizer/host/files.ts";
-import { syncPath, writeWholeFile } from "../whole-file.ts";
+import { errnoOf } from "../../system/files.ts";
+import { syncPath, writeWholeFile } from "../../system/whole-file.ts";
 
 export interface MachineKey {
   readonly privateKey: KeyObject;

@@ -1,7 +1,7 @@
 /** The link's HTTP transport: each exchange is a POST, and commands arrive by long polling. */
 
-import { DAILY_REQUESTS } from "../../../worker/protocol/account-limits.ts";
-import { limitBehind } from "../../../worker/protocol/cloudflare-blocks.ts";
+import { DAILY_REQUESTS } from "../../../worker/protocol/cloudflare/account-limits.ts";
+import { limitBehind } from "../../../worker/protocol/cloudflare/cloudflare-blocks.ts";
 import { ANSWER_JSON } from "../../../worker/protocol/limits.ts";
 import { decodeJsonWithin, encodeJson } from "../../../worker/protocol/wire/json.ts";
 import { err } from "../../../worker/std/result.ts";

@@ -10,14 +10,14 @@ import {
   explainBlock,
   limitBehind,
   MITIGATED_HEADER,
-} from "../../../worker/protocol/cloudflare-blocks.ts";
+} from "../../../worker/protocol/cloudflare/cloudflare-blocks.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import { decodeJson } from "../../../worker/protocol/wire/json.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { Secret } from "../../../worker/std/secret.ts";
-import { errnoOf } from "../../containerizer/host/files.ts";
 import { agentHeaders, describeRedirect, type ExtraHeaders } from "../../http-client/headers.ts";
 import type { Outward } from "../../http-client/outward.ts";
+import { errnoOf } from "../../system/files.ts";
 import type { ClockWatch } from "./clock-watch.ts";
 
 export type Posted = Result<string, PostError>;

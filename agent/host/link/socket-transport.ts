@@ -5,7 +5,7 @@
  * It falls back to long polls only if sockets fail while plain requests pass, so an outage of the
  * control plane does not turn a cluster to polling.
  */
-import { limitBehind } from "../../../worker/protocol/cloudflare-blocks.ts";
+import { limitBehind } from "../../../worker/protocol/cloudflare/cloudflare-blocks.ts";
 import { FRAME_LENGTH } from "../../../worker/protocol/link/frames.ts";
 import { encodeJson } from "../../../worker/protocol/wire/json.ts";
 import { err, type Result } from "../../../worker/std/result.ts";

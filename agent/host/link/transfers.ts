@@ -7,9 +7,9 @@ import { request as httpRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
 import type { Readable } from "node:stream";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { errnoOf } from "../../containerizer/host/files.ts";
 import { agentHeaders, type ExtraHeaders } from "../../http-client/headers.ts";
 import type { Outward } from "../../http-client/outward.ts";
+import { errnoOf } from "../../system/files.ts";
 import { type PostError, readAnswer, urlBelow } from "./poster.ts";
 import type { TokenPoster } from "./token-poster.ts";
 

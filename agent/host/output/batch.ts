@@ -1,11 +1,11 @@
 /** One round of uploads: reads tails, has them signed with one request, and sends them. */
 import { join } from "node:path";
+import { OUTPUT_FILES_MAX, outputStreams } from "../../../worker/protocol/files/task-output.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
-import { OUTPUT_FILES_MAX, outputStreams } from "../../../worker/protocol/task-output.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { errnoOf } from "../../containerizer/host/files.ts";
-import { Semaphore } from "../../containerizer/host/waiting.ts";
 import type { AgentState } from "../../core/state.ts";
+import { errnoOf } from "../../system/files.ts";
+import { Semaphore } from "../../system/waiting.ts";
 import { REQUEST_TIMEOUT_MS } from "../link/session.ts";
 import type { LinkAnswer, Transport } from "../ports.ts";
 import type { EndedRun } from "./ended-runs.ts";

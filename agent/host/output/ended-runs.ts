@@ -1,8 +1,8 @@
 /** Finds the runs that a commit ends, and notes what an upload needs once they are forgotten. */
 
 import { sandboxOwner } from "../../../worker/api/author-label.ts";
+import { OUTPUT_OWNER_BYTES } from "../../../worker/protocol/files/task-output.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
-import { OUTPUT_OWNER_BYTES } from "../../../worker/protocol/task-output.ts";
 import type { Change } from "../../../worker/std/table.ts";
 import { executorContainer, isLive, type RunRow } from "../../core/rows.ts";
 import type { AgentState } from "../../core/state.ts";

@@ -15,7 +15,7 @@ import {
   type LogRecord,
   type LogView,
   rotatedFileId,
-} from "../../../worker/protocol/log-stream.ts";
+} from "../../../worker/protocol/files/log-stream.ts";
 import {
   joinMarks,
   marksText,
@@ -23,9 +23,9 @@ import {
   offsetSince,
   type SampledFile,
   timesPathOf,
-} from "../../../worker/protocol/output-times.ts";
+} from "../../../worker/protocol/files/output-times.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { errnoOf } from "../../containerizer/host/files.ts";
+import { errnoOf } from "../../system/files.ts";
 import { type FilesError, type FilesRoot, openedPath, openSandboxFile } from "../files.ts";
 import { continuesDeleted, type LogDrop } from "../upkeep/log-rotation.ts";
 

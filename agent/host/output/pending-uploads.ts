@@ -4,7 +4,7 @@
  */
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { errnoOf, ignoreErrors, makeDirectory } from "../../containerizer/host/files.ts";
+import { errnoOf, ignoreErrors, makeDirectory } from "../../system/files.ts";
 import type { Log } from "../log.ts";
 import type { EndedRun } from "./ended-runs.ts";
 

@@ -1,12 +1,12 @@
 /** Uploads one file to a signed URL. The link's token and extra headers never go to the bucket. */
 
+import { describeBucketAnswer } from "../../../worker/protocol/files/task-output.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
-import { describeBucketAnswer } from "../../../worker/protocol/task-output.ts";
 import { USER_AGENT } from "../../../worker/protocol/user-agent.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { errnoOf } from "../../containerizer/host/files.ts";
 import type { Outward } from "../../http-client/outward.ts";
 import { sendRequest } from "../../http-client/send.ts";
+import { errnoOf } from "../../system/files.ts";
 
 const TIMEOUT_MS = 120_000;
 const ANSWER_LENGTH = 4_096;

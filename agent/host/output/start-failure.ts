@@ -3,7 +3,7 @@
  * interpreter as if the program were missing, and shells pass that on.
  */
 import { join } from "node:path";
-import { withFile } from "../../containerizer/host/files.ts";
+import { withFile } from "../../system/files.ts";
 import { type FilesRoot, openSandboxFile } from "../files.ts";
 import { readTail } from "./tail.ts";
 

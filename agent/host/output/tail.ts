@@ -1,5 +1,5 @@
 /** Reads the end of a task's log, with the file API's guards against what a task has planted. */
-import { withFile } from "../../containerizer/host/files.ts";
+import { withFile } from "../../system/files.ts";
 import { type FilesRoot, openSandboxFile } from "../files.ts";
 
 export interface Tail {

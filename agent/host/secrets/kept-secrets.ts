@@ -9,8 +9,8 @@ import { chmodSync, existsSync, readdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { ANSWER_JSON } from "../../../worker/protocol/limits.ts";
 import { decodeJsonWithin, encodeJson } from "../../../worker/protocol/wire/json.ts";
-import { errnoOf, makeDirectory, readIfReadable } from "../../containerizer/host/files.ts";
-import { writeWholeFile } from "../whole-file.ts";
+import { errnoOf, makeDirectory, readIfReadable } from "../../system/files.ts";
+import { writeWholeFile } from "../../system/whole-file.ts";
 import { KEPT_FOLDER, rootOf } from "./secret-files.ts";
 import { SecretValues } from "./secret-values.ts";
 

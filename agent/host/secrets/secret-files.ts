@@ -11,10 +11,11 @@
 import { chmodSync, chownSync, existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import type { Account, ContainerSpec, VolumeMount } from "../../containerizer/containerizer.ts";
-import { errnoOf, makeDirectory } from "../../containerizer/host/files.ts";
+import type { ContainerSpec, VolumeMount } from "../../containerizer/containerizer.ts";
 import type { Launch } from "../../core/effect.ts";
 import { isSecretVolume } from "../../core/secret-volumes.ts";
+import { errnoOf, makeDirectory } from "../../system/files.ts";
+import type { Account } from "../../system/types.ts";
 
 /** Not a container: see `kept-secrets.ts`. */
 export const KEPT_FOLDER = "kept";

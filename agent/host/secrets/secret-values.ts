@@ -7,7 +7,7 @@ import {
   type SecretHolder,
   type SecretMapper,
   secretVariables,
-} from "../../../worker/protocol/secrets.ts";
+} from "../../../worker/protocol/tasks/secrets.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { isObject } from "../../../worker/protocol/wire/descriptor.ts";
 import { parseJson } from "../../../worker/protocol/wire/json-text.ts";

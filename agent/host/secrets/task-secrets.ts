@@ -8,12 +8,12 @@ import {
   mapCommandSecrets,
   mapContainerSecrets,
   referencesOf,
-} from "../../../worker/protocol/secrets.ts";
+} from "../../../worker/protocol/tasks/secrets.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { ContainerId } from "../../containerizer/containerizer.ts";
-import { Semaphore } from "../../containerizer/host/waiting.ts";
 import type { Launch } from "../../core/effect.ts";
+import { Semaphore } from "../../system/waiting.ts";
 import { linkRetryMs, REQUEST_TIMEOUT_MS, type Session } from "../link/session.ts";
 import type { LinkAnswer } from "../ports.ts";
 import type { KeptSecrets } from "./kept-secrets.ts";

@@ -7,10 +7,10 @@
  * 3. A full disk triggers garbage collection at once.
  */
 import { statfs } from "node:fs/promises";
-import { errnoOf } from "../../containerizer/host/files.ts";
-import { captureProgram } from "../../containerizer/host/programs.ts";
+import { errnoOf } from "../../system/files.ts";
+import { captureProgram } from "../../system/programs.ts";
 import type { Log } from "../log.ts";
-import { isReadOnly } from "../work-directory.ts";
+import { isReadOnly } from "../stored/work-directory.ts";
 
 export interface LaunchWatchOptions {
   /** Any directory on the disk to watch. */

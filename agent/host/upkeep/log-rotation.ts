@@ -13,13 +13,13 @@ import { randomUUID } from "node:crypto";
 import { constants, fstatSync, ftruncateSync, lstatSync, readSync, writeSync } from "node:fs";
 import { type FileHandle, open, realpath, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { rotatedFileId } from "../../../worker/protocol/log-stream.ts";
-import { timesPathOf } from "../../../worker/protocol/output-times.ts";
+import { rotatedFileId } from "../../../worker/protocol/files/log-stream.ts";
+import { timesPathOf } from "../../../worker/protocol/files/output-times.ts";
 import { Recent } from "../../../worker/std/recent.ts";
-import { errnoOf, ignoreErrors, withFile } from "../../containerizer/host/files.ts";
 import { withLoggerPaused } from "../../containerizer/supervisor/logger-pause.ts";
+import { errnoOf, ignoreErrors, withFile } from "../../system/files.ts";
 import type { Log } from "../log.ts";
-import { releaseBeginning } from "../reserve-space.ts";
+import { releaseBeginning } from "../stored/reserve-space.ts";
 import { forgetTimes } from "./log-times.ts";
 
 export interface LogRotationOptions {

@@ -26,9 +26,9 @@ import {
   type OutputMark,
   parseMarks,
   timesPathOf,
-} from "../../../worker/protocol/output-times.ts";
-import { outputStreams } from "../../../worker/protocol/task-output.ts";
-import { errnoOf, ignoreErrors } from "../../containerizer/host/files.ts";
+} from "../../../worker/protocol/files/output-times.ts";
+import { outputStreams } from "../../../worker/protocol/files/task-output.ts";
+import { errnoOf, ignoreErrors } from "../../system/files.ts";
 import type { Log } from "../log.ts";
 
 const QUIET_MS = 60_000;

@@ -12,14 +12,14 @@ import { lstat, readdir, readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Change } from "../../../worker/std/table.ts";
 import type { ContainerId } from "../../containerizer/containerizer.ts";
-import { errnoOf, makeDirectory, unescapePath } from "../../containerizer/host/files.ts";
-import { removeTree } from "../../containerizer/host/programs.ts";
 import type { Pruned } from "../../containerizer/images/store.ts";
 import { type CompletedRunRow, executorContainer } from "../../core/rows.ts";
 import type { AgentState } from "../../core/state.ts";
+import { errnoOf, makeDirectory, unescapePath } from "../../system/files.ts";
+import { removeTree } from "../../system/programs.ts";
 import type { Log } from "../log.ts";
-import { keepStartReserve, releaseStartReserve } from "../reserve-space.ts";
 import { executorsPath } from "../sandbox.ts";
+import { keepStartReserve, releaseStartReserve } from "../stored/reserve-space.ts";
 import { roomOn } from "./launch-watch.ts";
 
 export interface SandboxCollectorOptions {

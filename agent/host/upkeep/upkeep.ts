@@ -5,10 +5,10 @@
 
 import { setImmediate } from "node:timers/promises";
 import type { Change } from "../../../worker/std/table.ts";
-import { errnoOf } from "../../containerizer/host/files.ts";
 import type { ExecutorRow, RunRow } from "../../core/rows.ts";
 import type { AgentState } from "../../core/state.ts";
 import { decodeStored } from "../../core/stored.ts";
+import { errnoOf } from "../../system/files.ts";
 import type { Log } from "../log.ts";
 import { outputFolder, sandboxPath } from "../sandbox.ts";
 import { diskPressure } from "./disk-pressure.ts";

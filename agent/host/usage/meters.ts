@@ -3,8 +3,8 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import { taskUseOf } from "../../../worker/protocol/link/usage.ts";
 import type { ContainerId, Containerizer } from "../../containerizer/containerizer.ts";
-import { ignoreErrors } from "../../containerizer/host/files.ts";
 import { executorContainer, isLive, isRestarting, type RunRow } from "../../core/rows.ts";
+import { ignoreErrors } from "../../system/files.ts";
 import {
   addGpuUse,
   addMemoryPeak,

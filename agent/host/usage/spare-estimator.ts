@@ -2,7 +2,7 @@
  * Estimates spare CPUs from the CPU time of tasks, and finds the tasks that starve on them
  * (semantics.md#spare-cpus). Pure. Amounts of CPUs are thousandths.
  */
-import { SPARE_STEP } from "../../../worker/protocol/spare.ts";
+import { SPARE_STEP } from "../../../worker/protocol/agents/spare.ts";
 import type { ContainerId } from "../../containerizer/containerizer.ts";
 
 /** The estimate subtracts the peak of this period, and starvation must last as long. */

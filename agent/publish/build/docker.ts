@@ -6,12 +6,12 @@ import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import type { Build } from "../../../worker/protocol/image-build.ts";
+import type { Build } from "../../../worker/protocol/files/image-build.ts";
 import { isObject } from "../../../worker/protocol/wire/descriptor.ts";
 import { fail } from "../../../worker/sdk/operation.ts";
 import { nearest } from "../../../worker/std/nearest.ts";
 import type { Json } from "../../containerizer/docker/json.ts";
-import { errnoOf } from "../../containerizer/host/files.ts";
+import { errnoOf } from "../../system/files.ts";
 import type { LocalContext } from "../context.ts";
 
 const isScalar = (value: unknown): boolean => value !== null && typeof value !== "object";

@@ -1,15 +1,15 @@
 /** Builds and uploads what definitions need from this computer, and writes `image` for `build`. */
 
-import { type MissingBlob, STORED_IMAGE } from "../../../worker/protocol/blobs.ts";
 import { imageName } from "../../../worker/protocol/docker/image-name.ts";
-import { printable } from "../../../worker/protocol/file-name.ts";
+import { type MissingBlob, STORED_IMAGE } from "../../../worker/protocol/files/blobs.ts";
+import { printable } from "../../../worker/protocol/files/file-name.ts";
 import type { PlannedService } from "../../../worker/protocol/services/answers.ts";
 import { isObject } from "../../../worker/protocol/wire/descriptor.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import { fail, failOption } from "../../../worker/sdk/operation.ts";
 import { objectOf, strings } from "../../containerizer/docker/json.ts";
-import { withFile } from "../../containerizer/host/files.ts";
 import { digestOf } from "../../containerizer/images/manifest.ts";
+import { withFile } from "../../system/files.ts";
 import type { LocalContext } from "../context.ts";
 import type { LocalContent, Origin } from "../files/local-files.ts";
 import {

@@ -12,12 +12,7 @@ import { pipeline } from "node:stream";
 import { buffer, text } from "node:stream/consumers";
 import { createGunzip } from "node:zlib";
 import { fail } from "../../../worker/sdk/operation.ts";
-import {
-  BLOCK_BYTES,
-  padded,
-  parseHeader,
-  parsePax,
-} from "../../containerizer/images/tar-blocks.ts";
+import { BLOCK_BYTES, padded, parseHeader, parsePax } from "../../system/tar-blocks.ts";
 
 const CHUNK_BYTES = 1024 ** 2;
 

@@ -1,4 +1,4 @@
-/** Uploads blobs (`protocol/blobs.ts`) to one role, without what the cluster already has. */
+/** Uploads blobs (`protocol/files/blobs.ts`) to one role, without what the cluster already has. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
@@ -7,7 +7,7 @@ import {
   type MissingBlob,
   PART_BYTES,
   PARTS_WITHOUT_STEPS_MAX,
-} from "../../../worker/protocol/blobs.ts";
+} from "../../../worker/protocol/files/blobs.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import { fail } from "../../../worker/sdk/operation.ts";
 import { megabytes } from "../../../worker/std/readable.ts";

@@ -11,11 +11,11 @@ import {
 } from "node:fs";
 import { basename, dirname, join, posix, resolve, sep } from "node:path";
 import { type DefinitionKind, kindOfDefinition } from "../../../worker/protocol/definition-kind.ts";
-import type { RunFile } from "../../../worker/protocol/runs.ts";
+import type { RunFile } from "../../../worker/protocol/runs/runs.ts";
 import { isObject } from "../../../worker/protocol/wire/descriptor.ts";
 import { isInSandbox, isOutputFile } from "../../../worker/sdk/run-task.ts";
 import { isWithin } from "../../../worker/std/paths.ts";
-import { errnoOf } from "../../containerizer/host/files.ts";
+import { errnoOf } from "../../system/files.ts";
 import {
   type LargeArchive,
   pack,

@@ -7,7 +7,6 @@ import { createHash } from "node:crypto";
 import { posix } from "node:path";
 import { gzipSync } from "node:zlib";
 import type { DefinitionKind } from "../../../worker/protocol/definition-kind.ts";
-import type { RunFile } from "../../../worker/protocol/runs.ts";
 import {
   archiveName,
   bytesOfFiles,
@@ -15,7 +14,8 @@ import {
   FILES_BYTES,
   FILES_MAX,
   LARGE_FILES_ADVICE,
-} from "../../../worker/protocol/task-files.ts";
+} from "../../../worker/protocol/files/task-files.ts";
+import type { RunFile } from "../../../worker/protocol/runs/runs.ts";
 import { formatBytes, formatCount, formatNumber } from "../../../worker/std/readable.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { tarBlocks, tarOf } from "./tar.ts";

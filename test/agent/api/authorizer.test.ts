@@ -19,7 +19,7 @@ import {
 } from "../../../worker/api/agent-calls.ts";
 import * as authorizer from "../../../worker/api/authorizer.ts";
 import type { CallEntry } from "../../../worker/api/call.ts";
-import { logAccept } from "../../../worker/protocol/log-stream.ts";
+import { logAccept } from "../../../worker/protocol/files/log-stream.ts";
 import type * as agent from "../../../worker/protocol/v1/agent.ts";
 import { encodeJson } from "../../../worker/protocol/wire/json.ts";
 import { encodeRecord } from "../../../worker/protocol/wire/record-io.ts";

@@ -8,7 +8,7 @@ import { complete } from "../../../agent/core/completed.ts";
 import { defaultExecutorTimes } from "../../../agent/core/limits.ts";
 import type { RunRow } from "../../../agent/core/rows.ts";
 import { type AgentState, newSeq, newState, noRows } from "../../../agent/core/state.ts";
-import { History } from "../../../agent/host/history.ts";
+import { History } from "../../../agent/host/stored/history.ts";
 import type { AgentId, ExecutorId, FrameworkId, TaskId } from "../../../worker/protocol/ids.ts";
 
 let directory: string;

@@ -6,7 +6,7 @@ import { Readable } from "node:stream";
 import { expect, test } from "vitest";
 import { STREAMS_MAX } from "../../../agent/api/log-streams.ts";
 import { filesRoot } from "../../../agent/api/view.ts";
-import { decodeLogRecord, LOG_PIECE_BYTES } from "../../../worker/protocol/log-stream.ts";
+import { decodeLogRecord, LOG_PIECE_BYTES } from "../../../worker/protocol/files/log-stream.ts";
 import { readLog } from "../../../worker/sdk/task-io/read-log.ts";
 import { until } from "./ask.ts";
 import { lab, PATH } from "./log-lab.ts";

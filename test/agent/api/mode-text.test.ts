@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { modeText } from "../../../worker/protocol/file-mode.ts";
+import { modeText } from "../../../worker/protocol/files/file-mode.ts";
 
 test.each([
   [0o100644, "-rw-r--r--"],

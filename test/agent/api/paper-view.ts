@@ -11,7 +11,7 @@ import type { ContainerId } from "../../../agent/containerizer/containerizer.ts"
 import { defaultExecutorTimes } from "../../../agent/core/limits.ts";
 import type { RunRow } from "../../../agent/core/rows.ts";
 import { newSeq, newState, noRows } from "../../../agent/core/state.ts";
-import { History } from "../../../agent/host/history.ts";
+import { History } from "../../../agent/host/stored/history.ts";
 import { readCommandLine } from "../../../agent/options/config.ts";
 import { PortForwards } from "../../../agent/port-forward/forward.ts";
 import type { AgentId, ExecutorId, FrameworkId, TaskId } from "../../../worker/protocol/ids.ts";

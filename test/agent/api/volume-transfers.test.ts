@@ -7,9 +7,9 @@ import { buffer } from "node:stream/consumers";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
 import { VolumeTransfers } from "../../../agent/api/volume-transfers.ts";
-import { BARE_ENVIRONMENT } from "../../../agent/containerizer/host/programs.ts";
-import { writeMember } from "../../../agent/containerizer/images/tar-blocks.ts";
-import { finishReplacements, makeVolume } from "../../../agent/host/volumes.ts";
+import { finishReplacements, makeVolume } from "../../../agent/host/volumes/volumes.ts";
+import { BARE_ENVIRONMENT } from "../../../agent/system/programs.ts";
+import { writeMember } from "../../../agent/system/tar-blocks.ts";
 import { requirement } from "../../support/require.ts";
 import { tarOf } from "../../support/tar.ts";
 

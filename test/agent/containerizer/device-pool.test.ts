@@ -8,7 +8,7 @@ import { describeLaunchError } from "../../../agent/containerizer/containerizer.
 import { distinctDevices, readCdi } from "../../../agent/containerizer/devices/cdi.ts";
 import { DevicePool, type GpuState } from "../../../agent/containerizer/devices/pool.ts";
 import { createBody } from "../../../agent/containerizer/docker/create-body.ts";
-import { GPU_SHARE } from "../../../worker/protocol/gpu-attributes.ts";
+import { GPU_SHARE } from "../../../worker/protocol/agents/gpu-attributes.ts";
 import { dockerSpec, newContainerId, specOf } from "./harness.ts";
 
 const A: GpuState = { uuid: "GPU-a", minor: 1, files: [], utilization: 0 };

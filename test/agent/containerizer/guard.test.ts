@@ -6,7 +6,6 @@ import {
   type ContainerSpec,
   generatedId,
 } from "../../../agent/containerizer/containerizer.ts";
-import * as programs from "../../../agent/containerizer/host/programs.ts";
 import { Attachments } from "../../../agent/containerizer/network/attachments.ts";
 import { defaultBridge } from "../../../agent/containerizer/network/default-bridge.ts";
 import * as guard from "../../../agent/containerizer/network/guard.ts";
@@ -14,6 +13,7 @@ import { GUARDED_PEERS_MAX } from "../../../agent/containerizer/network/guard-fi
 import { NetworkedContainerizer } from "../../../agent/containerizer/network/networked-containerizer.ts";
 import * as networks from "../../../agent/containerizer/network/networks.ts";
 import { networksCheck } from "../../../agent/machine-check/networks.ts";
+import * as programs from "../../../agent/system/programs.ts";
 import { err, ok } from "../../../worker/std/result.ts";
 import { addressIn } from "../../../worker/std/subnets.ts";
 import { requirement } from "../../support/require.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { generatedId } from "../../../agent/containerizer/containerizer.ts";
 import { DockerRecords } from "../../../agent/containerizer/docker/records.ts";
-import { RecordFolders } from "../../../agent/containerizer/host/record-folders.ts";
+import { RecordFolders } from "../../../agent/containerizer/record-folders.ts";
 import { requirement } from "../../support/require.ts";
 import { fill, smallDisk, unmountSmallDisks } from "../../support/small-disk.ts";
 

@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { withConfinement } from "../../../worker/protocol/isolation.ts";
+import { withConfinement } from "../../../worker/protocol/tasks/isolation.ts";
 import { startImageRegistry } from "../../support/image-registry.ts";
 import { requirement } from "../../support/require.ts";
 import { busyboxLayer } from "../containerizer/images/image-lab.ts";

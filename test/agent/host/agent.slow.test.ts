@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
 import { REMOVED_BY_MASTER } from "../../../agent/host/exit-codes.ts";
-import { UNROTATED_TYPE } from "../../../worker/protocol/task-output.ts";
+import { UNROTATED_TYPE } from "../../../worker/protocol/files/task-output.ts";
 import { decodeJson } from "../../../worker/protocol/wire/json.ts";
 import { decodeProtobuf } from "../../../worker/protocol/wire/protobuf.ts";
 import { runsAllCases } from "../../support/repetitions.ts";

@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
-import { deferred } from "../../../agent/containerizer/host/waiting.ts";
 import { AttachedTasks } from "../../../agent/host/containers/attached-tasks.ts";
+import { deferred } from "../../../agent/system/waiting.ts";
 import { ok } from "../../../worker/std/result.ts";
 
 test("a command whose client leaves is killed before its input ends", async () => {

@@ -19,7 +19,7 @@ import {
   Checkpoint,
   describeCheckpointError,
   diskTrouble,
-} from "../../../agent/host/checkpoint.ts";
+} from "../../../agent/host/stored/checkpoint.ts";
 import type { AgentId, ExecutorId, FrameworkId, TaskId } from "../../../worker/protocol/ids.ts";
 import { assert } from "../../../worker/std/assert.ts";
 import type { Change } from "../../../worker/std/table.ts";

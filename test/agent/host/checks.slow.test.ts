@@ -3,7 +3,7 @@ import type { AddressInfo } from "node:net";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { afterAll, afterEach, expect, test } from "vitest";
-import { busyPortsOf } from "../../../worker/protocol/busy-ports.ts";
+import { busyPortsOf } from "../../../worker/protocol/agents/busy-ports.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { runsAllCases } from "../../support/repetitions.ts";
 import { requirement } from "../../support/require.ts";

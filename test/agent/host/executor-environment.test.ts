@@ -2,7 +2,10 @@ import { randomBytes } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import { containerId } from "../../../agent/containerizer/containerizer.ts";
 import type { Launch } from "../../../agent/core/effect.ts";
-import { ExecutorTokens, executorEnvironment } from "../../../agent/host/executor-tokens.ts";
+import {
+  ExecutorTokens,
+  executorEnvironment,
+} from "../../../agent/host/executors/executor-tokens.ts";
 import type { AgentId } from "../../../worker/protocol/ids.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { assert } from "../../../worker/std/assert.ts";

@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from "vitest";
-import { ExecutorStreams } from "../../../agent/host/executor-streams.ts";
+import { ExecutorStreams } from "../../../agent/host/executors/executor-streams.ts";
 import type * as executor from "../../../worker/protocol/v1/executor.ts";
 
 afterEach(() => {

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, describe, expect, test } from "vitest";
 import type { CompletedRunRow } from "../../../agent/core/rows.ts";
 import { noRows } from "../../../agent/core/state.ts";
-import { Checkpoint, diskTrouble } from "../../../agent/host/checkpoint.ts";
+import { Checkpoint, diskTrouble } from "../../../agent/host/stored/checkpoint.ts";
 import { assert } from "../../../worker/std/assert.ts";
 import type { Change } from "../../../worker/std/table.ts";
 import { requirement } from "../../support/require.ts";

@@ -1,6 +1,6 @@
 /** Which surroundings count as `nohup`. */
 import { expect, test } from "vitest";
-import { looksLikeNohup } from "../../../agent/host/hang-up.ts";
+import { looksLikeNohup } from "../../../agent/system/hang-up.ts";
 
 test.each([
   ["nohup rimrock", "linux", "OTHER OTHER OTHER", undefined, true],

@@ -2,8 +2,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { expect, onTestFinished, test } from "vitest";
-import { writeMember } from "../../../agent/containerizer/images/tar-blocks.ts";
-import { unpackArchive } from "../../../agent/host/volume-archive.ts";
+import { unpackArchive } from "../../../agent/host/volumes/volume-archive.ts";
+import { writeMember } from "../../../agent/system/tar-blocks.ts";
 
 const HEADER = { mode: 0o755, userId: 0, groupId: 0, modifiedS: 0 };
 

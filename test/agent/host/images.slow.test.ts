@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { DOCKER_CAPABILITIES } from "../../../worker/protocol/docker/docker-defaults.ts";
-import { DEFAULT_CAPABILITIES } from "../../../worker/protocol/isolation.ts";
+import { DEFAULT_CAPABILITIES } from "../../../worker/protocol/tasks/isolation.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import {
   type ImageRegistry,

@@ -7,7 +7,7 @@ import {
   type LinkedRequest,
   type Piece,
   serveLinkedCall,
-} from "../../../agent/host/linked-call.ts";
+} from "../../../agent/host/link/linked-call.ts";
 import { CALL_REPLY_BYTES } from "../../../worker/protocol/limits.ts";
 
 const call = { call_id: "c1", call: { type: "GET_HEALTH" } } as const;

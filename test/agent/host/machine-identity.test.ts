@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { claimWorkDirectory } from "../../../agent/host/machine-identity.ts";
+import { claimWorkDirectory } from "../../../agent/host/stored/machine-identity.ts";
 
 test("a work directory is refused if both the machine id and the address differ", () => {
   const meta = mkdtempSync(join(tmpdir(), "rimrock-identity-"));

@@ -3,7 +3,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
-import { withConfinement } from "../../../worker/protocol/isolation.ts";
+import { withConfinement } from "../../../worker/protocol/tasks/isolation.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { startImageRegistry } from "../../support/image-registry.ts";
 import { requirement } from "../../support/require.ts";

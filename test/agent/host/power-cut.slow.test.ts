@@ -9,9 +9,13 @@ import { containerId } from "../../../agent/containerizer/containerizer.ts";
 import { DockerRecords } from "../../../agent/containerizer/docker/records.ts";
 import { fillVolumes } from "../../../agent/containerizer/images/fill-volumes.ts";
 import { LayeredTree } from "../../../agent/containerizer/images/layered-tree.ts";
-import { withGangLauncher } from "../../../agent/host/gang-launcher.ts";
+import { withGangLauncher } from "../../../agent/host/launch/gang-launcher.ts";
 import { keyFile, newMachineKey } from "../../../agent/host/link/machine-key.ts";
-import { makeScratchFolder, makeVolume, replaceVolume } from "../../../agent/host/volumes.ts";
+import {
+  makeScratchFolder,
+  makeVolume,
+  replaceVolume,
+} from "../../../agent/host/volumes/volumes.ts";
 import { digestOf } from "../../../agent/upgrade/installation.ts";
 import { installScript } from "../../../worker/http/install-script.ts";
 import { assert } from "../../../worker/std/assert.ts";

@@ -6,7 +6,7 @@ import {
   type ReconfigurationPolicy,
   reconfigurationObjection,
   reconfigure,
-} from "../../../agent/host/reconfiguration.ts";
+} from "../../../agent/host/stored/reconfiguration.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { renderResources } from "../../../worker/resources/render.ts";
 import { parseAttributesText, parseResourcesText } from "../../../worker/resources/text.ts";

@@ -1,7 +1,7 @@
 /** What a session keeps when the agent registers again. */
 import { expect, test, vi } from "vitest";
+import { callPort } from "../../../agent/host/link/linked-call.ts";
 import { Session } from "../../../agent/host/link/session.ts";
-import { callPort } from "../../../agent/host/linked-call.ts";
 import { err, ok } from "../../../worker/std/result.ts";
 
 const CALL = { type: "CALL", call: { call_id: "c2" } };

@@ -8,7 +8,7 @@ import {
   parseMounts,
 } from "../../../agent/containerizer/cgroups/hierarchy.ts";
 import { SpareParent } from "../../../agent/containerizer/cgroups/spare-parent.ts";
-import { SPARE_FEATURE, SPARE_LEASE_MS } from "../../../worker/protocol/spare.ts";
+import { SPARE_FEATURE, SPARE_LEASE_MS } from "../../../worker/protocol/agents/spare.ts";
 import { type DockerDaemon, startDockerDaemon, TEST_IMAGE } from "../../support/docker-daemon.ts";
 import { type ImageRegistry, startImageRegistry } from "../../support/image-registry.ts";
 import { requirement } from "../../support/require.ts";

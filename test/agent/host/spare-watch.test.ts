@@ -1,7 +1,7 @@
 /** The estimate of spare CPUs and the search for starved tasks, on virtual time. */
 import { expect, test } from "vitest";
 import { SpareWatch } from "../../../agent/host/usage/spare-watch.ts";
-import { SPARE_LEASE_MS } from "../../../worker/protocol/spare.ts";
+import { SPARE_LEASE_MS } from "../../../worker/protocol/agents/spare.ts";
 
 /** Four cores. Amounts are CPUs. */
 class Machine {

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { withNodeInPath } from "../../../agent/host/task-path.ts";
+import { withNodeInPath } from "../../../agent/host/launch/task-path.ts";
 import { readCommandLine } from "../../../agent/options/config.ts";
 import { assert } from "../../../worker/std/assert.ts";
 import { err, ok } from "../../../worker/std/result.ts";

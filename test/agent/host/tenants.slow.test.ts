@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type Confinement, withConfinement } from "../../../worker/protocol/isolation.ts";
+import { type Confinement, withConfinement } from "../../../worker/protocol/tasks/isolation.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { type DockerDaemon, startDockerDaemon, TEST_IMAGE } from "../../support/docker-daemon.ts";
 import { type ImageRegistry, startImageRegistry } from "../../support/image-registry.ts";

@@ -21,7 +21,7 @@ import {
   removeVolume,
   sweepRemovedVolumes,
   volumeMounts,
-} from "../../../agent/host/volumes.ts";
+} from "../../../agent/host/volumes/volumes.ts";
 import { defined } from "../../../worker/std/assert.ts";
 import { requirement } from "../../support/require.ts";
 

@@ -7,7 +7,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import {
   describeWorkDirectoryError,
   takeWorkDirectory,
-} from "../../../agent/host/work-directory.ts";
+} from "../../../agent/host/stored/work-directory.ts";
 import { requirement } from "../../support/require.ts";
 
 const perl = requirement("perl");

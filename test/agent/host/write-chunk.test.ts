@@ -3,7 +3,7 @@ import { createServer } from "node:http";
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
-import { writeChunk } from "../../../agent/host/write-chunk.ts";
+import { writeChunk } from "../../../agent/host/http/write-chunk.ts";
 
 test("each piece is one HTTP chunk, within a tick and after a full buffer", async () => {
   const pieces = ["a", "bc", "d".repeat(200_000), "e", "f"];

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { captureProgram } from "../../../agent/containerizer/host/programs.ts";
 import { checkFirewall, type Query } from "../../../agent/machine-check/firewall.ts";
 import { readCommandLine } from "../../../agent/options/config.ts";
+import { captureProgram } from "../../../agent/system/programs.ts";
 import { assert } from "../../../worker/std/assert.ts";
 import { err } from "../../../worker/std/result.ts";
 import { requirement } from "../../support/require.ts";

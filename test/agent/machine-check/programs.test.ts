@@ -3,10 +3,10 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { SYSTEM_PATH } from "../../../agent/containerizer/host/programs.ts";
-import { versionBelow } from "../../../agent/containerizer/host/versions.ts";
 import { whyNoFirewallRules } from "../../../agent/containerizer/network/firewall-trial.ts";
 import { whyResticIsTooOld } from "../../../agent/host/backups/restic-program.ts";
+import { SYSTEM_PATH } from "../../../agent/system/programs.ts";
+import { versionBelow } from "../../../agent/system/versions.ts";
 
 function program(name: string, script: string): string {
   const folder = mkdtempSync(join(tmpdir(), "rimrock-programs-"));

@@ -5,7 +5,7 @@ import { BlockList, createServer as createTcpServer, type Socket } from "node:ne
 import { text } from "node:stream/consumers";
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { readTrust } from "../../../agent/host/trusted-proxies.ts";
+import { readTrust } from "../../../agent/host/http/trusted-proxies.ts";
 import { requestHeaders } from "../../../agent/router/headers.ts";
 import { HOST, listen, routeTo, startRouter } from "./scene.ts";
 

@@ -2,9 +2,9 @@
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { deferred } from "../../../agent/containerizer/host/waiting.ts";
 import { TrafficReports } from "../../../agent/gateway/traffic-reports.ts";
 import { Traffic } from "../../../agent/router/traffic.ts";
+import { deferred } from "../../../agent/system/waiting.ts";
 import { requestsIn, TALLY } from "../../../worker/protocol/link/traffic.ts";
 import { routeTo } from "./scene.ts";
 

@@ -2,11 +2,11 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { readIfReadable } from "../../../agent/containerizer/host/files.ts";
 import {
   readProcess,
   TICKS_PER_SECOND,
 } from "../../../agent/containerizer/supervisor/process-table.ts";
+import { readIfReadable } from "../../../agent/system/files.ts";
 import { newFolder, succeed, type TestProcess, until } from "../../e2e/harness.ts";
 import { makeAuthority } from "../../support/authority.ts";
 import { childrenCpuMs } from "../children-cpu.ts";

@@ -3,11 +3,11 @@
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { readIfReadable } from "../../../agent/containerizer/host/files.ts";
 import {
   readProcess,
   TICKS_PER_SECOND,
 } from "../../../agent/containerizer/supervisor/process-table.ts";
+import { readIfReadable } from "../../../agent/system/files.ts";
 import { newFolder, ROOT, startProcess } from "../../e2e/harness.ts";
 import { requirement } from "../../support/require.ts";
 import { BenchFramework } from "../bench-framework.ts";

@@ -1,5 +1,5 @@
 /** The heap of the master's isolate after a collection, in workerd, whose pointers have 4 bytes. */
-import { STRICT_HEAP_MB } from "../../../worker/protocol/strict.ts";
+import { STRICT_HEAP_MB } from "../../../worker/protocol/cloudflare/strict.ts";
 import { endEverything, freePort, ROOT } from "../../e2e/harness.ts";
 import type { Benchmark, Measured } from "../figure.ts";
 import { bundleWorker, heapMb, startWorkerd } from "./bare-workerd.ts";

@@ -7,7 +7,7 @@ import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { readIfReadable } from "../../../agent/containerizer/host/files.ts";
+import { readIfReadable } from "../../../agent/system/files.ts";
 import { DOCKER_DEFAULTS } from "../../../worker/protocol/docker/docker-defaults.ts";
 import { AS_DOCKER } from "../../../worker/protocol/docker/image-overrides.ts";
 import { newFolder, ROOT, startProcess, until } from "../../e2e/harness.ts";

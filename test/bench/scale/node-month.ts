@@ -1,6 +1,6 @@
 /** What idle agents cost at list price, time awake included. */
 import type { LinkMode } from "../../../agent/host/link/socket-transport.ts";
-import { listPrice } from "../../../worker/protocol/billing.ts";
+import { listPrice } from "../../../worker/protocol/cloudflare/billing.ts";
 import { hourlyFacts } from "../cost.ts";
 import type { Benchmark, Measured } from "../figure.ts";
 import { SteadyCluster } from "../steady-cluster.ts";

@@ -12,7 +12,7 @@ import { build } from "esbuild";
 import { TEXT_LOADERS } from "../../../agent/dev/text-loaders.mjs";
 import { runsCore } from "../../../worker/frameworks/runs/core/core.ts";
 import { runs } from "../../../worker/frameworks/runs/runs.ts";
-import { RUN_INSTANCES_MAX } from "../../../worker/protocol/runs.ts";
+import { RUN_INSTANCES_MAX } from "../../../worker/protocol/runs/runs.ts";
 import { assert } from "../../../worker/std/assert.ts";
 import { ROOT } from "../../e2e/harness.ts";
 import { startCluster } from "../../frameworks/support/cluster.ts";

@@ -3,7 +3,7 @@
  * needs three of the four machines, so the gangs deadlock if each keeps two.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { RunDefinition } from "../../../worker/protocol/runs.ts";
+import type { RunDefinition } from "../../../worker/protocol/runs/runs.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
 import { assert } from "../../../worker/std/assert.ts";
 import { endEverything, startCluster, until } from "../../e2e/harness.ts";

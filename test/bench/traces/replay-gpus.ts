@@ -1,5 +1,5 @@
 /** Replays GPU tasks on virtual time, each as a run. */
-import { GPU_SHARE } from "../../../worker/protocol/gpu-attributes.ts";
+import { GPU_SHARE } from "../../../worker/protocol/agents/gpu-attributes.ts";
 import { startCluster } from "../../frameworks/support/cluster.ts";
 import { VirtualCluster } from "../sharing/virtual.ts";
 import type { Arrival } from "./best-fit.ts";

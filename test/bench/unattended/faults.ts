@@ -1,7 +1,7 @@
 /** Each fault breaks something, and measures the recovery. None issues an operator's command. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { jobOf } from "../../../worker/protocol/jobs/framework.ts";
-import { runOf } from "../../../worker/protocol/run-tasks.ts";
+import { runOf } from "../../../worker/protocol/runs/run-tasks.ts";
 import type { Prng } from "../../../worker/std/prng.ts";
 import { says } from "../../e2e/harness.ts";
 import { QUEUE_NAME } from "../../support/endless-queue.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { Effect } from "../../../agent/core/effect.ts";
-import { busyPortsOf } from "../../../worker/protocol/busy-ports.ts";
+import { busyPortsOf } from "../../../worker/protocol/agents/busy-ports.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { exited, framework, states, statuses, task, types } from "./bench.ts";
 import { ExecutorBench, info, names } from "./executor-bench.ts";

@@ -4,7 +4,7 @@ import {
   decodeVolumeSync,
   encodeVolumeSync,
   VOLUME_SYNC,
-} from "../../../worker/protocol/volume-sync.ts";
+} from "../../../worker/protocol/agents/volume-sync.ts";
 import { Bench, statuses, task, types, volume } from "./bench.ts";
 
 const record = (key, generation) => ({

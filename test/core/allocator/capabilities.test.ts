@@ -4,7 +4,7 @@ import { mismatchOf, strip } from "../../../worker/core/allocator/capabilities.t
 import { infoTexts } from "../../../worker/core/facts/agent.ts";
 import type { AgentRow, FrameworkRow } from "../../../worker/core/state/rows.ts";
 import { defaultSettings } from "../../../worker/core/state/settings.ts";
-import type { AgentFeature } from "../../../worker/protocol/abilities.ts";
+import type { AgentFeature } from "../../../worker/protocol/agents/abilities.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { normalize } from "../../../worker/resources/algebra.ts";
 import type { Resource } from "../../../worker/resources/resource.ts";

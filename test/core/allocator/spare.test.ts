@@ -1,7 +1,7 @@
 /** Spare CPUs in the master. The role `owner` holds all 4 CPUs of a1, and 100 of its 1,000 MB. */
 import { expect, test } from "vitest";
 import { whatIf } from "../../../worker/core/what-if.ts";
-import { SPARE_RENEW_MS } from "../../../worker/protocol/spare.ts";
+import { SPARE_RENEW_MS } from "../../../worker/protocol/agents/spare.ts";
 import { shownQuantities } from "../../../worker/resources/spare.ts";
 import { Market } from "../claim/market.ts";
 import { quota } from "./words.ts";

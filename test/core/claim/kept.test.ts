@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { consumptionOf } from "../../../worker/core/facts/role.ts";
 import { keptFor } from "../../../worker/core/facts/task.ts";
 import { movesLevels } from "../../../worker/durable/records/usage/levels.ts";
-import { builtInPrincipal } from "../../../worker/protocol/built-in-principal.ts";
+import { builtInPrincipal } from "../../../worker/protocol/access/built-in-principal.ts";
 import { sample } from "../../support/repetitions.ts";
 import { cpusIn, Market } from "./market.ts";
 

@@ -3,7 +3,7 @@ import {
   commandWithoutSecrets,
   executorWithoutSecrets,
   healthCheckWithoutSecrets,
-} from "../../../worker/protocol/secrets.ts";
+} from "../../../worker/protocol/tasks/secrets.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 
 const data = new TextEncoder().encode("swordfish");

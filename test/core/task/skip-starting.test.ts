@@ -2,7 +2,7 @@
 import { expect, test, vi } from "vitest";
 import { KEPT_STATUS_LENGTH } from "../../../worker/core/state/constants.ts";
 import { everyStatus } from "../../../worker/core/task/timeline.ts";
-import { skippingStarting } from "../../../worker/protocol/skip-starting.ts";
+import { skippingStarting } from "../../../worker/protocol/tasks/skip-starting.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { defined } from "../../../worker/std/assert.ts";
 import { play } from "../../scenarios/play.ts";

@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { captureProgram } from "../../../agent/containerizer/host/programs.ts";
+import { captureProgram } from "../../../agent/system/programs.ts";
 import { digestOf } from "../../../agent/upgrade/installation.ts";
 import { installScript } from "../../../worker/http/install-script.ts";
 import { MIRRORED_PATH, packNode, pinned } from "../../support/node-mirror.ts";

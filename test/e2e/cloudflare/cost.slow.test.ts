@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from "vitest";
-import { listPrice } from "../../../worker/protocol/billing.ts";
+import { listPrice } from "../../../worker/protocol/cloudflare/billing.ts";
 import type { CostReport } from "../../../worker/protocol/records/cost.ts";
 import { RawFramework } from "../../bench/raw-framework.ts";
 import { meteredCopy } from "../../bench/scale/metered-copy.ts";

@@ -3,8 +3,12 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, expect, onTestFinished, test } from "vitest";
-import { DAILY_LIMITS, DAY_MS, midnightAfter } from "../../../worker/protocol/free-plan.ts";
-import { OBJECT_KINDS } from "../../../worker/protocol/strict.ts";
+import {
+  DAILY_LIMITS,
+  DAY_MS,
+  midnightAfter,
+} from "../../../worker/protocol/cloudflare/free-plan.ts";
+import { OBJECT_KINDS } from "../../../worker/protocol/cloudflare/strict.ts";
 import { Operator, Scheduler } from "../../../worker/sdk/index.ts";
 import { endEverything, logsOf, newFolder, rimrock, startCluster, textOf } from "../harness.ts";
 import { strictControl } from "./strict.ts";

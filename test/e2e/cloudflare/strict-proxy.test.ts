@@ -8,7 +8,7 @@ import { WebSocket, WebSocketServer } from "ws";
 import { bundleIntoCache } from "../../../agent/dev/bundle.mjs";
 import { StrictNetwork } from "../../../agent/dev/front-door/strict.ts";
 import { createUpstream } from "../../../agent/dev/front-door/upstream.ts";
-import { STRICT_DEFAULTS, STRICT_PATH } from "../../../worker/protocol/strict.ts";
+import { STRICT_DEFAULTS, STRICT_PATH } from "../../../worker/protocol/cloudflare/strict.ts";
 import { bodyOf, closeDoors, connect, doorTo, listen, standIn } from "../front-door/door.ts";
 import { strictControl } from "./strict.ts";
 

@@ -6,7 +6,7 @@ import { bundleIntoCache } from "../../../agent/dev/bundle.mjs";
 import type { ControlPlane } from "../../../agent/dev/control-plane.ts";
 import { StrictNetwork } from "../../../agent/dev/front-door/strict.ts";
 import { createUpstream } from "../../../agent/dev/front-door/upstream.ts";
-import { STRICT_DEFAULTS, type StrictOrder } from "../../../worker/protocol/strict.ts";
+import { STRICT_DEFAULTS, type StrictOrder } from "../../../worker/protocol/cloudflare/strict.ts";
 import { startBareControlPlane } from "../bare-control-plane.ts";
 import { closeDoors, doorTo } from "../front-door/door.ts";
 import { endEverything, newFolder, ROOT } from "../harness.ts";

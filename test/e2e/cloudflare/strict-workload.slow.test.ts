@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, onTestFinished, test } from "vitest";
-import { CONNECTION_KINDS, OBJECT_KINDS } from "../../../worker/protocol/strict.ts";
+import { CONNECTION_KINDS, OBJECT_KINDS } from "../../../worker/protocol/cloudflare/strict.ts";
 import { Operator, Scheduler, takeResources } from "../../../worker/sdk/index.ts";
 import { finished } from "../../frameworks/reach/balanced.ts";
 import {

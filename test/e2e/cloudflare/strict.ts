@@ -3,7 +3,7 @@ import {
   STRICT_PATH,
   type StrictOrder,
   type StrictReport,
-} from "../../../worker/protocol/strict.ts";
+} from "../../../worker/protocol/cloudflare/strict.ts";
 
 /** Applies the order, and returns the settings and the meter. */
 export async function strictControl(url: string, order: StrictOrder = {}): Promise<StrictReport> {

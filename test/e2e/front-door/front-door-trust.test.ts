@@ -1,6 +1,6 @@
 /** Whose word the local proxy takes for a client's address and scheme. */
 import { afterEach, expect, test } from "vitest";
-import { clientOf, parseTrustedProxies } from "../../../agent/host/trusted-proxies.ts";
+import { clientOf, parseTrustedProxies } from "../../../agent/host/http/trusted-proxies.ts";
 import { closeDoors, doorBefore } from "./door.ts";
 
 afterEach(closeDoors);

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { afterEach, expect, onTestFinished, test } from "vitest";
-import { routerOf } from "../../../worker/protocol/router.ts";
+import { routerOf } from "../../../worker/protocol/agents/router.ts";
 import type { AppFile } from "../../../worker/protocol/services/app.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
 import { finished, ownResources } from "../../frameworks/reach/balanced.ts";

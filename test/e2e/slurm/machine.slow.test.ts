@@ -2,7 +2,7 @@
 import { chmodSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { chooseCpus } from "../../../agent/host/slurm-job.ts";
+import { chooseCpus } from "../../../agent/host/launch/slurm-job.ts";
 import { requirement } from "../../support/require.ts";
 import { endEverything, newFolder, says, startAgent, type TestProcess } from "../harness.ts";
 import { createCluster } from "../shared-cluster.ts";

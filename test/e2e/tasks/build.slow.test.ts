@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { STORED_IMAGE } from "../../../worker/protocol/blobs.ts";
+import { STORED_IMAGE } from "../../../worker/protocol/files/blobs.ts";
 import { Operator } from "../../../worker/sdk/index.ts";
 import { type DockerDaemon, startDockerDaemon, TEST_IMAGE } from "../../support/docker-daemon.ts";
 import { digestOf } from "../../support/image-registry.ts";

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { request } from "node:http";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { PART_BYTES } from "../../../worker/protocol/blobs.ts";
+import { PART_BYTES } from "../../../worker/protocol/files/blobs.ts";
 import { Operator, Scheduler, takeResources } from "../../../worker/sdk/index.ts";
 import { createTeamToken } from "../../../worker/sdk/team-token.ts";
 import {

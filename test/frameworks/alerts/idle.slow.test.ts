@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { PUBLIC_HTTPS } from "../../../worker/api/hook-reach.ts";
 import { Keys } from "../../../worker/auth/keys.ts";
-import { ROUTER_ATTRIBUTE } from "../../../worker/protocol/router.ts";
+import { ROUTER_ATTRIBUTE } from "../../../worker/protocol/agents/router.ts";
 import { survey } from "../../../worker/sdk/attention/survey.ts";
 import { systemClock } from "../../../worker/sdk/clock.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";

@@ -5,7 +5,7 @@ import { gzipSync } from "node:zlib";
 import { vi } from "vitest";
 import { TOTALS } from "../../../worker/api/totals.ts";
 import { policies } from "../../../worker/core/allocator/policies/index.ts";
-import { GPU_FAILURES_ATTRIBUTE } from "../../../worker/protocol/gpu-attributes.ts";
+import { GPU_FAILURES_ATTRIBUTE } from "../../../worker/protocol/agents/gpu-attributes.ts";
 import { SERVER_PROGRAM } from "../../../worker/protocol/services/databases.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
 import { inProcessTransport } from "../../../worker/sdk/transport.ts";

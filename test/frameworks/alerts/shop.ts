@@ -4,10 +4,10 @@
  */
 import { expect } from "vitest";
 import { parseTaskId } from "../../../worker/frameworks/services/model/ids.ts";
+import { ROUTER_ATTRIBUTE } from "../../../worker/protocol/agents/router.ts";
 import { REPORT_PATH } from "../../../worker/protocol/link/peers.ts";
 import { TRAFFIC_PATH } from "../../../worker/protocol/link/traffic.ts";
-import { projectOf } from "../../../worker/protocol/networks.ts";
-import { ROUTER_ATTRIBUTE } from "../../../worker/protocol/router.ts";
+import { projectOf } from "../../../worker/protocol/tasks/networks.ts";
 import { survey } from "../../../worker/sdk/attention/survey.ts";
 import { systemClock } from "../../../worker/sdk/clock.ts";
 import { advisedCommands } from "../../support/operator-judge.ts";

@@ -1,6 +1,6 @@
 /** An alert follows what users notice when a problem shrinks, returns, or only looks like one. */
 import { describe, expect, test } from "vitest";
-import { GPU_FAILURES_ATTRIBUTE } from "../../../worker/protocol/gpu-attributes.ts";
+import { GPU_FAILURES_ATTRIBUTE } from "../../../worker/protocol/agents/gpu-attributes.ts";
 import { describeEvent } from "../../../worker/protocol/records/event-text.ts";
 import { machine } from "../api/project.ts";
 import { app } from "../api/shell.ts";

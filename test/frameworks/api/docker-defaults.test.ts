@@ -1,7 +1,7 @@
 /** The field `dockerDefaults`: what is launched, where, and what a plan says. */
 import { describe, expect, test } from "vitest";
 import { DOCKER_CAPABILITIES } from "../../../worker/protocol/docker/docker-defaults.ts";
-import { DEFAULT_CAPABILITIES, strictRefusal } from "../../../worker/protocol/isolation.ts";
+import { DEFAULT_CAPABILITIES, strictRefusal } from "../../../worker/protocol/tasks/isolation.ts";
 import { machine } from "./project.ts";
 import { app, openShell } from "./shell.ts";
 

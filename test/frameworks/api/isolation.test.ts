@@ -1,6 +1,6 @@
 /** Strict isolation for the services, jobs and runs of a tenant. */
 import { expect, test } from "vitest";
-import { confinementOf } from "../../../worker/protocol/isolation.ts";
+import { confinementOf } from "../../../worker/protocol/tasks/isolation.ts";
 import { app, openShell } from "./shell.ts";
 
 const OLD = { hostname: "old", lacks: ["strict_isolation"] } as const;

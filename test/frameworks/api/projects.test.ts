@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { linkFaults } from "../../../worker/frameworks/services/core/facts/signals.ts";
 import { REPORT_PATH } from "../../../worker/protocol/link/peers.ts";
-import { projectOf } from "../../../worker/protocol/networks.ts";
+import { projectOf } from "../../../worker/protocol/tasks/networks.ts";
 import * as sdk from "../../../worker/sdk/index.ts";
 import { machine, openProject } from "./project.ts";
 import { app } from "./shell.ts";

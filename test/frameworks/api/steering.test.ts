@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { busyPortsText } from "../../../worker/protocol/busy-ports.ts";
+import { busyPortsText } from "../../../worker/protocol/agents/busy-ports.ts";
 import type { AgentSpec } from "../support/cluster.ts";
 import type { TestTask } from "../support/task.ts";
 import { app, openShell } from "./shell.ts";

@@ -1,7 +1,7 @@
 /** Who may write to a shared volume, and when. */
 
 import { expect, test } from "vitest";
-import { encodeVolumeSync, VOLUME_SYNC } from "../../../worker/protocol/volume-sync.ts";
+import { encodeVolumeSync, VOLUME_SYNC } from "../../../worker/protocol/agents/volume-sync.ts";
 import { inProcessTransport, Scheduler } from "../../../worker/sdk/index.ts";
 import { openProject } from "./project.ts";
 import { app } from "./shell.ts";

@@ -1,6 +1,6 @@
 /** No resolver knows the name of a created machine, so programs get its IP address. */
 import { describe, expect, test } from "vitest";
-import { SLURM_AGENT, SLURM_JOB } from "../../../worker/protocol/slurm-job.ts";
+import { SLURM_AGENT, SLURM_JOB } from "../../../worker/protocol/agents/slurm-job.ts";
 import { listen } from "../marathon/listen.ts";
 import { CLOUD, openFleets } from "./cluster.ts";
 

@@ -21,13 +21,13 @@ import { DELETED_KEPT_MS } from "../../../worker/frameworks/services/core/deploy
 import { VERSIONS_KEPT } from "../../../worker/frameworks/services/core/deploying/versions.ts";
 import { ENTRIES_MAX } from "../../../worker/frameworks/services/model/draft.ts";
 import { REQUEST_WORK_MAX } from "../../../worker/frameworks/task/request-work.ts";
-import { UNREACHABLE_SECONDS } from "../../../worker/protocol/batch.ts";
-import { BLOB_BYTES, UPLOAD_LIMIT_BYTES } from "../../../worker/protocol/blobs.ts";
 import { KEPT_MAX_MS, KEPT_MS } from "../../../worker/protocol/claim-limits.ts";
+import { BLOB_BYTES, UPLOAD_LIMIT_BYTES } from "../../../worker/protocol/files/blobs.ts";
+import { FILES_MAX } from "../../../worker/protocol/files/task-files.ts";
 import { REQUEST_BYTES, REQUEST_JSON } from "../../../worker/protocol/limits.ts";
 import { EXPIRY_WARNING_MS } from "../../../worker/protocol/records/expiry.ts";
-import { SECRETS_PER_CLUSTER } from "../../../worker/protocol/secrets.ts";
-import { FILES_MAX } from "../../../worker/protocol/task-files.ts";
+import { UNREACHABLE_SECONDS } from "../../../worker/protocol/runs/batch.ts";
+import { SECRETS_PER_CLUSTER } from "../../../worker/protocol/tasks/secrets.ts";
 import { DAY_MS } from "../../../worker/std/periods.ts";
 import { formatNumber } from "../../../worker/std/readable.ts";
 

@@ -1,6 +1,6 @@
 /** GPUs are shared by their own use, and do not idle because CPU work has their machine. */
 import { expect, test } from "vitest";
-import { GPU_SHARE } from "../../../worker/protocol/gpu-attributes.ts";
+import { GPU_SHARE } from "../../../worker/protocol/agents/gpu-attributes.ts";
 import { machines, teams } from "./teams.ts";
 
 const MIXED = { ...machines(2, "cpus:4;gpus:4", "g"), ...machines(1, "cpus:16") };

@@ -1,6 +1,6 @@
 /** A team takes back its fair share from tasks that never end, and stops no task needlessly. */
 import { expect, test } from "vitest";
-import { GPU_SHARE } from "../../../worker/protocol/gpu-attributes.ts";
+import { GPU_SHARE } from "../../../worker/protocol/agents/gpu-attributes.ts";
 import { machines, teams } from "./teams.ts";
 
 const RECLAIM = "policy set drf --reclaim-after 2min";

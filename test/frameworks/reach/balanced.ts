@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { Agent } from "node:http";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { SYSTEM_PATH } from "../../../agent/containerizer/host/programs.ts";
+import { SYSTEM_PATH } from "../../../agent/system/programs.ts";
 import type { Changed } from "../../../worker/protocol/services/answers.ts";
 import type { AppFile } from "../../../worker/protocol/services/app.ts";
 import type { Services } from "../../../worker/sdk/services.ts";

@@ -4,7 +4,7 @@ import { createServer, get } from "node:http";
 import { join } from "node:path";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import { proxyConfiguration } from "../../../agent/cli/commands/service/proxy/routes.ts";
-import { SYSTEM_PATH } from "../../../agent/containerizer/host/programs.ts";
+import { SYSTEM_PATH } from "../../../agent/system/programs.ts";
 import type { Address, ServiceEndpoints } from "../../../worker/protocol/services/endpoints.ts";
 import {
   endEverything,

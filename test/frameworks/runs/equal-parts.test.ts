@@ -1,7 +1,7 @@
 /** How the people of one role share a full cluster: equal parts, their limit, and past use. */
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../../../agent/testing/test-cluster.ts";
-import { GPU_SHARE } from "../../../worker/protocol/gpu-attributes.ts";
+import { GPU_SHARE } from "../../../worker/protocol/agents/gpu-attributes.ts";
 import { runsAllCases } from "../../support/repetitions.ts";
 import { openShell } from "../api/shell.ts";
 

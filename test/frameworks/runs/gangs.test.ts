@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { RunDefinition } from "../../../worker/protocol/runs.ts";
+import type { RunDefinition } from "../../../worker/protocol/runs/runs.ts";
 import type { ClusterOptions } from "../support/cluster.ts";
 import type { TestTask } from "../support/task.ts";
 import { startRuns } from "./cluster.ts";

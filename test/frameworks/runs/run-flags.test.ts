@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { holderOf } from "../../../worker/protocol/interactive-run.ts";
+import { holderOf } from "../../../worker/protocol/runs/interactive-run.ts";
 import { FakeCli } from "../../sdk/cli/fake-cli.ts";
 import { startRuns } from "./cluster.ts";
 

@@ -1,7 +1,7 @@
 /** Runs and jobs on spare CPUs, which most agents here declare instead of estimating them. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
-import { usesSpareCpus } from "../../../worker/protocol/spare.ts";
+import { usesSpareCpus } from "../../../worker/protocol/agents/spare.ts";
 import { FakeCli } from "../../sdk/cli/fake-cli.ts";
 import { startRuns } from "./cluster.ts";
 

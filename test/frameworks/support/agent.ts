@@ -5,14 +5,14 @@ import { agentCapabilities } from "../../../agent/core/registration.ts";
 import { isOnOutdatedCopy, mergeRecords, writtenBy } from "../../../agent/core/volume-records.ts";
 import { addReading, newMeter, takeSample } from "../../../agent/host/usage/meter.ts";
 import type { ControlPlane } from "../../../agent/testing/hosts/control-plane.ts";
-import type { AgentId, RelayId } from "../../../worker/protocol/ids.ts";
-import type * as link from "../../../worker/protocol/link/messages.ts";
-import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import {
   decodeVolumeSync,
   encodeVolumeSync,
   VOLUME_SYNC,
-} from "../../../worker/protocol/volume-sync.ts";
+} from "../../../worker/protocol/agents/volume-sync.ts";
+import type { AgentId, RelayId } from "../../../worker/protocol/ids.ts";
+import type * as link from "../../../worker/protocol/link/messages.ts";
+import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { type Launch, TestTask } from "./task.ts";
 
 const RETRY_MS = 100;

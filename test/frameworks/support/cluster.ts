@@ -15,7 +15,7 @@ import type {
 import type { BuiltInName } from "../../../worker/api/built-ins.ts";
 import { realms } from "../../../worker/api/realms.ts";
 import type { MasterSettings } from "../../../worker/core/state/settings.ts";
-import { type AgentFeature, limitsLacking } from "../../../worker/protocol/abilities.ts";
+import { type AgentFeature, limitsLacking } from "../../../worker/protocol/agents/abilities.ts";
 import type { AgentLimits, AgentNetwork } from "../../../worker/protocol/rimrock/checks.ts";
 import type { CreateToken } from "../../../worker/protocol/rimrock/operator.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";

@@ -13,8 +13,8 @@ import {
   unpackLocally,
   uploadedArchive,
 } from "../../../agent/cli/commands/cp/local.ts";
-import { writeMember } from "../../../agent/containerizer/images/tar-blocks.ts";
 import { unpackInContainer } from "../../../agent/publish/container-archive.ts";
+import { writeMember } from "../../../agent/system/tar-blocks.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import { FakeCli } from "./fake-cli.ts";
 

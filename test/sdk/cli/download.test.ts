@@ -19,7 +19,7 @@ import {
 } from "../../../agent/cli/commands/files/download.ts";
 import { Download } from "../../../agent/cli/commands/files/files.ts";
 import type { CommandContext } from "../../../agent/cli/toolkit/command.ts";
-import { fileNameText } from "../../../worker/protocol/file-name.ts";
+import { fileNameText } from "../../../worker/protocol/files/file-name.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
 import { FakeFiles } from "../fake-files.ts";
 import { MASTER_URL } from "../scripted-master.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { exitCodeOf } from "../../../agent/cli/toolkit/exit-code.ts";
-import { commandExitCode } from "../../../worker/protocol/exit-code.ts";
+import { commandExitCode } from "../../../worker/protocol/tasks/exit-code.ts";
 import type { TaskState } from "../../../worker/protocol/v1/mesos.ts";
 
 test.each([

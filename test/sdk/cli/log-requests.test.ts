@@ -4,7 +4,7 @@ import { rmSync, symlinkSync, truncateSync, utimesSync, writeFileSync } from "no
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { expect, onTestFinished, test } from "vitest";
-import { LOG_PIECE_BYTES } from "../../../worker/protocol/log-stream.ts";
+import { LOG_PIECE_BYTES } from "../../../worker/protocol/files/log-stream.ts";
 import { readFirstPieces } from "../../../worker/sdk/task-io/log-stream.ts";
 import { readLog } from "../../../worker/sdk/task-io/read-log.ts";
 import { lab, PATH } from "../../agent/api/log-lab.ts";

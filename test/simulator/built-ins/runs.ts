@@ -10,7 +10,7 @@ import type {
   RunDefinition,
   RunPage,
   RunUpdate,
-} from "../../../worker/protocol/runs.ts";
+} from "../../../worker/protocol/runs/runs.ts";
 import { Violation } from "../world.ts";
 import { commandOf, type Process } from "./process.ts";
 import type { Stage, Workload } from "./workload.ts";

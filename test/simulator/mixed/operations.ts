@@ -1,6 +1,6 @@
 /** The player's operations that return what the user is shown. */
 import { slurmCommands as commands } from "../../../agent/cli/commands/slurm/slurm.ts";
-import { deferred } from "../../../agent/containerizer/host/waiting.ts";
+import { deferred } from "../../../agent/system/waiting.ts";
 import { runInProcess } from "../../../agent/testing/command-line.ts";
 import type { TestCluster } from "../../../agent/testing/index.ts";
 import { planRetirement } from "../../../worker/sdk/agent-operations/retire.ts";

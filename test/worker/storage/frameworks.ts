@@ -5,7 +5,7 @@ import { afterEach, expect, test } from "vitest";
 import { MemoryTexts } from "../../../agent/testing/hosts/texts.ts";
 import { SqlTexts } from "../../../worker/frameworks/host/sql-texts.ts";
 import type { Env } from "../../../worker/objects/env.ts";
-import type { Run } from "../../../worker/protocol/runs.ts";
+import type { Run } from "../../../worker/protocol/runs/runs.ts";
 import { post, request, TestAgent } from "../cluster.ts";
 import { resetObjects } from "../reset-objects.ts";
 

@@ -2,11 +2,11 @@
 
 import { isAuthorized } from "../../api/authorizer.ts";
 import type { CallError } from "../../api/master-errors.ts";
-import { lackedFeatures } from "../../protocol/abilities.ts";
+import { lackedFeatures } from "../../protocol/agents/abilities.ts";
 import { checkIdentifier } from "../../protocol/identifiers.ts";
 import type { AgentId, SessionId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
-import { boundedNetworks } from "../../protocol/networks.ts";
+import { boundedNetworks } from "../../protocol/tasks/networks.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import { add, common, contains, equals, subtract } from "../../resources/algebra.ts";
 import {

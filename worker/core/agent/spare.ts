@@ -2,8 +2,14 @@
  * Asks agents for their estimates of spare CPUs, but only while a framework wants them
  * (docs/internals/claims.md#spare-cpus). Agents stop by themselves when their lease runs out.
  */
+
+import {
+  SPARE_FEATURE,
+  SPARE_LEASE_MS,
+  SPARE_RENEW_MS,
+  SPARE_STEP,
+} from "../../protocol/agents/spare.ts";
 import type * as link from "../../protocol/link/messages.ts";
-import { SPARE_FEATURE, SPARE_LEASE_MS, SPARE_RENEW_MS, SPARE_STEP } from "../../protocol/spare.ts";
 import { quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import { hasSpare } from "../../resources/spare.ts";
 import type { AgentRow } from "../state/rows.ts";

@@ -3,7 +3,7 @@
  * A change only marks the agent, because a launch changes it twice. Call `settle` before reading.
  */
 
-import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
+import { GPU_SHARE } from "../../protocol/agents/gpu-attributes.ts";
 import type { AgentId } from "../../protocol/ids.ts";
 import { isEmpty, NO_RESOURCES } from "../../resources/algebra.ts";
 import { isIndivisible } from "../../resources/compare.ts";

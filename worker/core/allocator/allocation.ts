@@ -3,7 +3,7 @@
  * the sorter, the quota ledger and the engine. Nothing here is stored; a restart rebuilds it.
  */
 
-import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
+import { GPU_SHARE } from "../../protocol/agents/gpu-attributes.ts";
 import type { AgentId } from "../../protocol/ids.ts";
 import { add, isEmpty, subtract } from "../../resources/algebra.ts";
 import {

@@ -11,7 +11,7 @@
  */
 
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
-import { GPU_MODEL_ATTRIBUTE } from "../../protocol/gpu-attributes.ts";
+import { GPU_MODEL_ATTRIBUTE } from "../../protocol/agents/gpu-attributes.ts";
 import { add, withoutRefinements } from "../../resources/algebra.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { spareCpus } from "../../resources/spare.ts";

@@ -1,7 +1,7 @@
 /** Describes a claim's shortage to `preemption/victims.ts`, and has it choose. No row changes. */
 
-import { RETURN_WINDOW_MS } from "../../protocol/batch.ts";
 import type { AgentId } from "../../protocol/ids.ts";
+import { RETURN_WINDOW_MS } from "../../protocol/runs/batch.ts";
 import { quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";

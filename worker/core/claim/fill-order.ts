@@ -1,6 +1,6 @@
 /** The order in which plans take agents, which is the frameworks' order too (`gpuFillRank`). */
 
-import { gpuFillRank } from "../../protocol/gpu-attributes.ts";
+import { gpuFillRank } from "../../protocol/agents/gpu-attributes.ts";
 import { amountIn } from "../allocator/minimum.ts";
 import { isGpu, wantsGpus } from "../facts/gpus.ts";
 import { isOrdinary } from "../offer/offer.ts";

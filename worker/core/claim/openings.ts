@@ -4,7 +4,7 @@
  */
 
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
-import { lackOf, limitsLacking } from "../../protocol/abilities.ts";
+import { lackOf, limitsLacking } from "../../protocol/agents/abilities.ts";
 import type { AgentId } from "../../protocol/ids.ts";
 import { add, common, contains, resourcesFor, subtract } from "../../resources/algebra.ts";
 import { isIndivisible } from "../../resources/compare.ts";

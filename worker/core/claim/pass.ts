@@ -5,7 +5,7 @@
  */
 
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
-import { gpuFillRank } from "../../protocol/gpu-attributes.ts";
+import { gpuFillRank } from "../../protocol/agents/gpu-attributes.ts";
 import type { AgentId } from "../../protocol/ids.ts";
 import { add, common, contains, equals } from "../../resources/algebra.ts";
 import type { Resources } from "../../resources/resource.ts";

@@ -134,7 +134,7 @@ export function queueOf(state: MasterState, preemptor?: string): readonly ClaimR
     const siblings = others.filter((it) => isRivalSibling(state, it, claim));
     const promised = siblings.map((it) => wanted.get(it) ?? {}).reduce(addQuantities, {});
     const urgent = siblings.filter((it) => outranks(state, it.role, claim.role));
-    // The right puts colleagues ahead too. If their holds then ended it, they would lose them again.
+    // The right puts colleagues ahead too. If their holds ended it, they would lose those again.
     const reclaim = reclaimingOf(state, claim, { ignoresHolds: true });
     const waits = reclaim && !owed.includes(claim) && isOfLeader(claim);
     // Once another team's victims have ended, only a right against its siblings may be left.

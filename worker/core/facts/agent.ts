@@ -3,7 +3,7 @@
  * AgentInfo is stored without the agent's id and host name, so similar agents share one text.
  */
 
-import type { AgentFeature } from "../../protocol/abilities.ts";
+import type { AgentFeature } from "../../protocol/agents/abilities.ts";
 import { SEEDS_ONCE_FEATURE } from "../../protocol/link/features.ts";
 import { LOST_CONNECTION } from "../../protocol/records/agent-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";

@@ -1,7 +1,7 @@
 /** Conversions between FrameworkInfo and a framework's row. */
-import { builtInPrincipal } from "../../protocol/built-in-principal.ts";
+import { builtInPrincipal } from "../../protocol/access/built-in-principal.ts";
 import { JOBS_FRAMEWORK } from "../../protocol/jobs/framework.ts";
-import { RUNS_FRAMEWORK } from "../../protocol/run-tasks.ts";
+import { RUNS_FRAMEWORK } from "../../protocol/runs/run-tasks.ts";
 import { SERVICES_FRAMEWORK } from "../../protocol/services/framework.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";

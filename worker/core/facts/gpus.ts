@@ -1,6 +1,6 @@
 /** How GPUs count in shares and quotas: a share of a GPU is its part of `gpus`. */
 
-import { GPU_SHARE, GPU_SHARED_ATTRIBUTE } from "../../protocol/gpu-attributes.ts";
+import { GPU_SHARE, GPU_SHARED_ATTRIBUTE } from "../../protocol/agents/gpu-attributes.ts";
 import { add } from "../../resources/algebra.ts";
 import { addQuantities, quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities, Resource, Resources } from "../../resources/resource.ts";

@@ -3,8 +3,8 @@
 import { isAuthorized } from "../../api/authorizer.ts";
 import { type Identity, isTenant } from "../../api/identity.ts";
 import { type AclEntry, type Acls, coversRole, NO_ACLS } from "../../api/rights/acls.ts";
-import type { AgentFeature } from "../../protocol/abilities.ts";
-import { type Confinement, UNPRIVILEGED_USER } from "../../protocol/isolation.ts";
+import type { AgentFeature } from "../../protocol/agents/abilities.ts";
+import { type Confinement, UNPRIVILEGED_USER } from "../../protocol/tasks/isolation.ts";
 import type { AgentRow, FrameworkRow } from "../state/rows.ts";
 import type { Tables } from "../state/tables.ts";
 import { lacksOf } from "./agent.ts";

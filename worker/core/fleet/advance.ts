@@ -7,7 +7,7 @@
  * 4. A name that the fleet has not made or been given is never touched.
  */
 
-import { FLEET_LIST_LAG_MS, type FleetReport } from "../../protocol/fleets.ts";
+import { FLEET_LIST_LAG_MS, type FleetReport } from "../../protocol/fleets/fleets.ts";
 import { HOST_NAME } from "../../protocol/identifiers.ts";
 import { KNOWN } from "../../protocol/known-messages.ts";
 import { REPORTS_UPLOADS_FEATURE } from "../../protocol/link/features.ts";

@@ -2,8 +2,8 @@
 
 import { rolesProblem } from "../../api/identity.ts";
 import type { CallError } from "../../api/master-errors.ts";
-import { FLEET_MACHINES_MAX, FLEETS_MAX } from "../../protocol/fleet-spec.ts";
-import { FLEET_ATTRIBUTE, type FleetSpec } from "../../protocol/fleets.ts";
+import { FLEET_MACHINES_MAX, FLEETS_MAX } from "../../protocol/fleets/fleet-spec.ts";
+import { FLEET_ATTRIBUTE, type FleetSpec } from "../../protocol/fleets/fleets.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { isPersistentVolume } from "../../resources/conversion.ts";
 import {

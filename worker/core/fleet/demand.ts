@@ -1,7 +1,7 @@
 /** The work that waits, and how much of it fits into a machine. */
 
 import type { AgentId } from "../../protocol/ids.ts";
-import { isNetworkAbility } from "../../protocol/networks.ts";
+import { isNetworkAbility } from "../../protocol/tasks/networks.ts";
 import { add, NO_RESOURCES } from "../../resources/algebra.ts";
 import { quantityOf } from "../../resources/quantities.ts";
 import type { Quantities, Resources } from "../../resources/resource.ts";

@@ -4,7 +4,7 @@
  * `values` are used. `counts` has the instances that exist, by value.
  */
 
-import { comparedText, hasValue } from "../../protocol/attribute-text.ts";
+import { comparedText, hasValue } from "../../protocol/agents/attribute-text.ts";
 import type { FieldRule } from "../../protocol/rimrock/sharing.ts";
 import { agentAttributes, agentDomain } from "../facts/agent.ts";
 import type { DemandRow } from "../state/fleet-rows.ts";

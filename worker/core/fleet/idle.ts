@@ -1,6 +1,6 @@
 /** Finds the machines that nothing needs, and closes them. */
 
-import { admitsNoRole, FLEET_LIST_LAG_MS } from "../../protocol/fleets.ts";
+import { admitsNoRole, FLEET_LIST_LAG_MS } from "../../protocol/fleets/fleets.ts";
 import {
   containsQuantities,
   quantitiesOf,

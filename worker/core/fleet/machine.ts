@@ -1,7 +1,7 @@
 /** Facts about fleets and their machines. */
 
 import { serviceClaimId } from "../../protocol/claim-limits.ts";
-import { FLEET_DEFAULTS } from "../../protocol/fleets.ts";
+import { FLEET_DEFAULTS } from "../../protocol/fleets/fleets.ts";
 import { isDynamicallyReserved, isPersistentVolume } from "../../resources/conversion.ts";
 import { HOUR_MS } from "../../std/periods.ts";
 import { runsBatchWork } from "../facts/framework.ts";

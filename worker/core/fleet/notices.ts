@@ -1,7 +1,7 @@
 /** Reports to the built-in frameworks what the fleets do, or cannot do, for their waiting work. */
 
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
-import { FLEET_BOOT_NOTICE, FLEET_UNFIT_NOTICE } from "../../protocol/fleets.ts";
+import { FLEET_BOOT_NOTICE, FLEET_UNFIT_NOTICE } from "../../protocol/fleets/fleets.ts";
 import { isSameJson } from "../../std/plain-json.ts";
 import type { Change } from "../../std/table.ts";
 import { sendNotice } from "../framework/fleet-notice.ts";

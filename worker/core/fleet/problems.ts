@@ -1,6 +1,6 @@
 /** What is wrong with a fleet. Alerts and `GET /fleets` both read this. */
 
-import { FLEET_LIST_LAG_MS, type FleetProblem } from "../../protocol/fleets.ts";
+import { FLEET_LIST_LAG_MS, type FleetProblem } from "../../protocol/fleets/fleets.ts";
 import { quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import { unreachable } from "../../std/assert.ts";
 import { least } from "../../std/least.ts";

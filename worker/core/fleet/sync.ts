@@ -3,8 +3,8 @@
  * so a machine has its row before it is started.
  */
 
-import { readFleetReports } from "../../protocol/fleet-spec.ts";
-import { admitsNoRole, type FleetReport } from "../../protocol/fleets.ts";
+import { readFleetReports } from "../../protocol/fleets/fleet-spec.ts";
+import { admitsNoRole, type FleetReport } from "../../protocol/fleets/fleets.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { isPersistentVolume } from "../../resources/conversion.ts";
 import { quantitiesOf } from "../../resources/quantities.ts";

@@ -1,7 +1,7 @@
 /** The agent that a machine of a fleet is expected to be, and what its fleet makes of an agent. */
 
-import { FLEETS_MAX } from "../../protocol/fleet-spec.ts";
-import { FLEET_ATTRIBUTE, type FleetSpec } from "../../protocol/fleets.ts";
+import { FLEETS_MAX } from "../../protocol/fleets/fleet-spec.ts";
+import { FLEET_ATTRIBUTE, type FleetSpec } from "../../protocol/fleets/fleets.ts";
 import type { AgentId, RelayId, SessionId } from "../../protocol/ids.ts";
 import { SEEDS_ONCE_FEATURE } from "../../protocol/link/features.ts";
 import { add } from "../../resources/algebra.ts";

@@ -3,7 +3,7 @@
  * that fleet, while other work still gets machines.
  */
 
-import { FLEET_LIST_LAG_MS } from "../../protocol/fleets.ts";
+import { FLEET_LIST_LAG_MS } from "../../protocol/fleets/fleets.ts";
 import { HOUR_MS, MINUTE_MS } from "../../std/periods.ts";
 import { textHash } from "../../std/text-hash.ts";
 import type { DemandRow, FleetMachineRow, FleetRow, Setback } from "../state/fleet-rows.ts";

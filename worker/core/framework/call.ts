@@ -15,10 +15,10 @@
 
 import { isGranted } from "../../api/authorizer.ts";
 import type { CallError } from "../../api/master-errors.ts";
-import { decodeExecRights } from "../../protocol/exec-rights.ts";
+import { decodeExecRights } from "../../protocol/access/exec-rights.ts";
+import { VOLUME_SYNC } from "../../protocol/agents/volume-sync.ts";
 import type { ExecutorId, StreamId } from "../../protocol/ids.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
-import { VOLUME_SYNC } from "../../protocol/volume-sync.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import { runsServices } from "../facts/framework.ts";
 import { answerInverseOffers } from "../maintenance/inverse-offer.ts";

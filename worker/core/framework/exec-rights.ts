@@ -2,7 +2,7 @@
 
 import { isAuthorized } from "../../api/authorizer.ts";
 import type { Author } from "../../api/identity.ts";
-import { type ExecRight, encodeExecRights } from "../../protocol/exec-rights.ts";
+import { type ExecRight, encodeExecRights } from "../../protocol/access/exec-rights.ts";
 import type { AgentId } from "../../protocol/ids.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { defined } from "../../std/assert.ts";

@@ -10,7 +10,7 @@ import {
   FLEET_START_NOTICE,
   FLEETS_NOTICE,
   type FleetsNotice,
-} from "../../protocol/fleets.ts";
+} from "../../protocol/fleets/fleets.ts";
 import { encodeUtf8 } from "../../protocol/wire/utf8.ts";
 import { isRegistered } from "../facts/agent.ts";
 import { isDrainedByFleet } from "../facts/fleet.ts";

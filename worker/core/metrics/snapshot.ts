@@ -3,7 +3,7 @@
  * There may be very many tasks, so they are summed while the response is read.
  */
 
-import { FLEETS_METRIC } from "../../protocol/fleets.ts";
+import { FLEETS_METRIC } from "../../protocol/fleets/fleets.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import { double, object } from "../../protocol/wire/json-document.ts";
 import { eachInSteps } from "../../std/each-in-steps.ts";

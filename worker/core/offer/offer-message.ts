@@ -9,7 +9,7 @@
 
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import { coversRole } from "../../api/rights/acls.ts";
-import { limitsLacking } from "../../protocol/abilities.ts";
+import { limitsLacking } from "../../protocol/agents/abilities.ts";
 import { AGENT_LIMITS_LABEL } from "../../protocol/task-checks.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { keepEncoded } from "../../protocol/wire/kept.ts";

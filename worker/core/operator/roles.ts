@@ -4,7 +4,7 @@
  */
 
 import { isRoleSeen } from "../../api/rights/seen-roles.ts";
-import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
+import { GPU_SHARE } from "../../protocol/agents/gpu-attributes.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { type LongMessage, longMessage } from "../../protocol/wire/long-message.ts";

@@ -3,7 +3,7 @@
  * task stays in the first list until acknowledged. Generators yield undefined to allow a pause.
  */
 
-import { executorWithoutSecrets } from "../../protocol/secrets.ts";
+import { executorWithoutSecrets } from "../../protocol/tasks/secrets.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { type LongMessage, longMessage } from "../../protocol/wire/long-message.ts";
 import { defined } from "../../std/assert.ts";

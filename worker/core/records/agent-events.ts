@@ -1,6 +1,6 @@
 /** The events of one change to an agent's row. */
 
-import { GPU_FAILURES_ATTRIBUTE } from "../../protocol/gpu-attributes.ts";
+import { GPU_FAILURES_ATTRIBUTE } from "../../protocol/agents/gpu-attributes.ts";
 import { DISK_PRESSURE_ATTRIBUTE } from "../../protocol/records/agent-state.ts";
 import type { EventBody, TypeOf } from "../../protocol/records/events.ts";
 import { faultOf, MACHINE_FAULTS } from "../../protocol/records/machine-faults.ts";

@@ -2,7 +2,7 @@
 
 import type { Sight } from "../../api/rights/actions.ts";
 import { resourcesSeen } from "../../api/rights/seen-roles.ts";
-import type { ListedFleet, ListedFleetMachine } from "../../protocol/fleets.ts";
+import type { ListedFleet, ListedFleetMachine } from "../../protocol/fleets/fleets.ts";
 import type { EventBody, TypeOf } from "../../protocol/records/events.ts";
 import { timeOf } from "../../protocol/records/records.ts";
 import { defined, unreachable } from "../../std/assert.ts";

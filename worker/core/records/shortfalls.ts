@@ -3,7 +3,7 @@
  * nothing, and does not depend on whether anything may be reclaimed.
  */
 
-import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
+import { GPU_SHARE } from "../../protocol/agents/gpu-attributes.ts";
 import { quantityOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { formatAmount, formatResource } from "../../std/readable.ts";

@@ -1,6 +1,5 @@
 /** A task's row as a record. */
 
-import { commandExitCode } from "../../protocol/exit-code.ts";
 import {
   type AgentRef,
   type FrameworkRef,
@@ -9,6 +8,7 @@ import {
   timeOf,
 } from "../../protocol/records/records.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
+import { commandExitCode } from "../../protocol/tasks/exit-code.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { ANY_ROLE } from "../../resources/roles.ts";
 import { executorOf } from "../facts/task.ts";

@@ -1,7 +1,7 @@
 /** The terms of a task, as its row keeps them, and what a backfill offer demands of them. */
 
-import { TASK_SIGNALS, taskSignalOf } from "../../protocol/signals.ts";
 import { healthChecksOf } from "../../protocol/task-checks.ts";
+import { TASK_SIGNALS, taskSignalOf } from "../../protocol/tasks/signals.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { TaskTerms } from "../state/claim-rows.ts";
 import { NAME_LENGTH_MAX } from "./validate.ts";

@@ -1,7 +1,7 @@
 /** Checks a REQUEST. Errors are sentences without a full stop. */
 
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
-import { type Ability, AGENT_FEATURES } from "../../protocol/abilities.ts";
+import { type Ability, AGENT_FEATURES } from "../../protocol/agents/abilities.ts";
 import {
   CLAIM_AMOUNT_MAX,
   CLAIM_COUNT_MAX,
@@ -11,9 +11,9 @@ import {
   CLAIM_PORTS_MAX,
   EVERY_AGENT_MAX,
 } from "../../protocol/claim-limits.ts";
-import { capabilityNames } from "../../protocol/linux-capabilities.ts";
-import { isNetworkAbility, TASK_NETWORKS_MAX } from "../../protocol/networks.ts";
 import type * as sharing from "../../protocol/rimrock/sharing.ts";
+import { capabilityNames } from "../../protocol/tasks/linux-capabilities.ts";
+import { isNetworkAbility, TASK_NETWORKS_MAX } from "../../protocol/tasks/networks.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { cutText } from "../../std/cut-text.ts";

@@ -4,7 +4,7 @@
  * role leaves what it does not use to its siblings. Within a top-level role, services come first.
  */
 
-import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
+import { GPU_SHARE } from "../../protocol/agents/gpu-attributes.ts";
 import { addQuantities, containsQuantities, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";

@@ -9,7 +9,7 @@
  * 3. No victim's loss puts its role behind the claim's role.
  */
 
-import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
+import { GPU_SHARE } from "../../protocol/agents/gpu-attributes.ts";
 import { addQuantities, quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import type { Change } from "../../std/table.ts";

@@ -3,7 +3,7 @@
 import type { Grant, PasswordHash } from "../../api/identity.ts";
 import type { Acls } from "../../api/rights/acls.ts";
 import type { AgentId } from "../../protocol/ids.ts";
-import type { Confinement, IsolationMode } from "../../protocol/isolation.ts";
+import type { Confinement, IsolationMode } from "../../protocol/tasks/isolation.ts";
 import type { Row } from "../../std/table.ts";
 
 /** The cluster's access lists: one row, or none. */

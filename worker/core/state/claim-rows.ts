@@ -1,6 +1,6 @@
 /** The rows of claims (docs/internals/claims.md). A cluster without claims has none. */
 
-import type { Ability } from "../../protocol/abilities.ts";
+import type { Ability } from "../../protocol/agents/abilities.ts";
 import type { AgentId, FrameworkId } from "../../protocol/ids.ts";
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import type { Row } from "../../std/table.ts";

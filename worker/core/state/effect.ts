@@ -5,7 +5,7 @@
 
 import type { Proof } from "../../api/identity.ts";
 import type { CallError } from "../../api/master-errors.ts";
-import type { FleetOrder, StartOrder } from "../../protocol/fleets.ts";
+import type { FleetOrder, StartOrder } from "../../protocol/fleets/fleets.ts";
 import type { AgentId, RelayId, SessionId, StreamId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
 import type * as master from "../../protocol/v1/master.ts";

@@ -1,7 +1,7 @@
 /** The rows of fleets (docs/internals/fleets.md). A cluster without fleets has none. */
 
-import type { AgentFeature } from "../../protocol/abilities.ts";
-import { admitsNoRole, type FleetSpec } from "../../protocol/fleets.ts";
+import type { AgentFeature } from "../../protocol/agents/abilities.ts";
+import { admitsNoRole, type FleetSpec } from "../../protocol/fleets/fleets.ts";
 import type { AgentId } from "../../protocol/ids.ts";
 import type { AgentNetwork } from "../../protocol/rimrock/checks.ts";
 import type { FieldRule } from "../../protocol/rimrock/sharing.ts";

@@ -6,7 +6,7 @@
  */
 
 import type { Identity, Proof } from "../../api/identity.ts";
-import type { AgentFeature } from "../../protocol/abilities.ts";
+import type { AgentFeature } from "../../protocol/agents/abilities.ts";
 import type {
   AgentId,
   ClusterId,

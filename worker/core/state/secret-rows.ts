@@ -1,6 +1,6 @@
 /** The secrets of tasks, as the master stores them. It never opens one. */
 
-import { splitVersion } from "../../protocol/secrets.ts";
+import { splitVersion } from "../../protocol/tasks/secrets.ts";
 import type { Row } from "../../std/table.ts";
 
 /** An old value has a row named `NAME@VERSION`. The row `NAME` says who may use it. */

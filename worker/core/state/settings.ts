@@ -1,7 +1,7 @@
 import { type Realm, realms } from "../../api/realms.ts";
 import type { BuildFacts } from "../../protocol/build-facts.ts";
-import type { IsolationMode } from "../../protocol/isolation.ts";
 import type { Amounts } from "../../protocol/records/records.ts";
+import type { IsolationMode } from "../../protocol/tasks/isolation.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { defaultOutflowLimits, type OutflowLimits } from "./outflow.ts";
 

@@ -6,10 +6,13 @@
  * 2. Its text begins with n, so the write position can be recovered from the ring itself.
  */
 
-import { isConfidentialTask } from "../../protocol/confidential.ts";
-import { containerWithoutSecrets, healthCheckWithoutSecrets } from "../../protocol/secrets.ts";
 import { verdictsOf, withoutCheckResults } from "../../protocol/task-checks.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
+import { isConfidentialTask } from "../../protocol/tasks/confidential.ts";
+import {
+  containerWithoutSecrets,
+  healthCheckWithoutSecrets,
+} from "../../protocol/tasks/secrets.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import { renderResources } from "../../resources/render.ts";

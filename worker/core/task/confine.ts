@@ -6,7 +6,7 @@ import {
   networkProblem,
   strictRefusal,
   withConfinement,
-} from "../../protocol/isolation.ts";
+} from "../../protocol/tasks/isolation.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { AgentRow } from "../state/rows.ts";
 

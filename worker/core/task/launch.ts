@@ -4,8 +4,8 @@
  */
 
 import type { ExecutorId, TaskId } from "../../protocol/ids.ts";
-import { confinementOf, withConfinement } from "../../protocol/isolation.ts";
 import { checkCommandsOf } from "../../protocol/task-checks.ts";
+import { confinementOf, withConfinement } from "../../protocol/tasks/isolation.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import { equals, normalize, subtract } from "../../resources/algebra.ts";

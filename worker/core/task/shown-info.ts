@@ -1,6 +1,6 @@
 /** What a Task shows of its TaskInfo beyond the task's row. */
 
-import { shownTaskInfo } from "../../protocol/confidential.ts";
+import { shownTaskInfo } from "../../protocol/tasks/confidential.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import type { Excerpt } from "../state/cold.ts";

@@ -7,12 +7,12 @@
  * outdated. The task's row records it like a delivered update.
  */
 
+import { PREEMPTED_BY_OWNER } from "../../protocol/agents/spare.ts";
 import type { TaskId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
 import { taskUseOf } from "../../protocol/link/usage.ts";
-import { skipsStarting } from "../../protocol/skip-starting.ts";
-import { PREEMPTED_BY_OWNER } from "../../protocol/spare.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
+import { skipsStarting } from "../../protocol/tasks/skip-starting.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { encodeBase64 } from "../../protocol/wire/base64.ts";

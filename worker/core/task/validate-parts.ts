@@ -4,9 +4,9 @@
  */
 
 import type { ReadinessCheck } from "../../protocol/rimrock/checks.ts";
-import { SECRET_NAME, splitVersion } from "../../protocol/secrets.ts";
 import { checkHeaderMistake } from "../../protocol/services/http-rules.ts";
 import { CHECK_NAME_BYTES, CHECKS_PER_TASK, healthChecksOf } from "../../protocol/task-checks.ts";
+import { SECRET_NAME, splitVersion } from "../../protocol/tasks/secrets.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { encodeUtf8 } from "../../protocol/wire/utf8.ts";
 import { unreachable } from "../../std/assert.ts";

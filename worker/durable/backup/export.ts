@@ -9,7 +9,7 @@ import { tableNames } from "../../core/state/tables.ts";
 import { ringOf } from "../../core/task/complete.ts";
 import type { ExportCall } from "../../ports/backup.ts";
 import { EXPORT_END } from "../../ports/built-in.ts";
-import { withoutUriPasswords } from "../../protocol/secrets.ts";
+import { withoutUriPasswords } from "../../protocol/tasks/secrets.ts";
 import type { LongRead } from "../long-reads.ts";
 import { recordsOf, type StoreRecord } from "./records.ts";
 

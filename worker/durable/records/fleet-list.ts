@@ -8,7 +8,7 @@ import { fleetsOf } from "../../core/fleet/machine.ts";
 import { planFleets } from "../../core/fleet/plan.ts";
 import { declaredResources } from "../../core/fleet/template.ts";
 import { listedFleet } from "../../core/records/fleet.ts";
-import type { FleetList, ListedFleet } from "../../protocol/fleets.ts";
+import type { FleetList, ListedFleet } from "../../protocol/fleets/fleets.ts";
 import { equals } from "../../resources/algebra.ts";
 import { ANY_ROLE } from "../../resources/roles.ts";
 import { formatResources } from "../../resources/text.ts";

@@ -12,7 +12,7 @@ import type { Input } from "../../core/state/input.ts";
 import type { MasterState } from "../../core/state/state.ts";
 import type { HistoryPort } from "../../history/database.ts";
 import type { SenderPorts } from "../../hooks/send.ts";
-import type { LimitWarning } from "../../protocol/free-plan.ts";
+import type { LimitWarning } from "../../protocol/cloudflare/free-plan.ts";
 import type { EventBody } from "../../protocol/records/events.ts";
 import type { Runtime } from "../../runtime/runtime.ts";
 import type { EventLog, LogBounds } from "../store/event-log.ts";

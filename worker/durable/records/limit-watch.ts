@@ -1,6 +1,6 @@
 /** Publishes the warning of a daily limit, and guards disconnected frameworks against any limit. */
 
-import { FREE_PLAN_METRICS, type LimitWarning } from "../../protocol/free-plan.ts";
+import { FREE_PLAN_METRICS, type LimitWarning } from "../../protocol/cloudflare/free-plan.ts";
 import { least } from "../../std/least.ts";
 import type { Follower, FollowerContext, LimitPort } from "./follower.ts";
 

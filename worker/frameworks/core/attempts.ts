@@ -1,9 +1,9 @@
 /** Why an attempt of a run, gang or job ended, and whether another one follows. */
 
-import { type Backoff, DEFAULT_BACKOFF } from "../../protocol/batch.ts";
-import { busyPortsOf } from "../../protocol/busy-ports.ts";
-import { GPU_FAILURE, isGpuFailure } from "../../protocol/gpu-attributes.ts";
+import { busyPortsOf } from "../../protocol/agents/busy-ports.ts";
+import { GPU_FAILURE, isGpuFailure } from "../../protocol/agents/gpu-attributes.ts";
 import { KNOWN } from "../../protocol/known-messages.ts";
+import { type Backoff, DEFAULT_BACKOFF } from "../../protocol/runs/batch.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { formatCount } from "../../std/readable.ts";
 

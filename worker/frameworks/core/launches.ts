@@ -3,9 +3,9 @@
  * or after the reconciliation that reported the same state.
  */
 
-import { commandExitCode } from "../../protocol/exit-code.ts";
+import { PREEMPTED_BY_OWNER } from "../../protocol/agents/spare.ts";
 import { KNOWN } from "../../protocol/known-messages.ts";
-import { PREEMPTED_BY_OWNER } from "../../protocol/spare.ts";
+import { commandExitCode } from "../../protocol/tasks/exit-code.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { neverRan } from "../../sdk/never-ran.ts";
 import type { Site } from "../../sdk/placement/site.ts";

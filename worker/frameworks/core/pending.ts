@@ -1,5 +1,6 @@
 /** Pending work as the built-in frameworks describe it, and the claim that stands for it. */
 
+import { GPU_SHARE } from "../../protocol/agents/gpu-attributes.ts";
 import {
   CLAIM_AMOUNT_MAX,
   CLAIM_COUNT_MAX,
@@ -9,7 +10,6 @@ import {
   CLAIM_PORTS_MAX,
 } from "../../protocol/claim-limits.ts";
 import { compileExpression } from "../../protocol/expression.ts";
-import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
 import type * as sharing from "../../protocol/rimrock/sharing.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import type { Peers } from "../../sdk/placement/constraints.ts";

@@ -4,8 +4,8 @@
  * Spare work comes last, because the other work would evict it. It takes ordinary CPUs first.
  */
 
+import { usesSpareCpus } from "../../protocol/agents/spare.ts";
 import { REQUEST_BYTES } from "../../protocol/limits.ts";
-import { usesSpareCpus } from "../../protocol/spare.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Peers } from "../../sdk/placement/constraints.ts";
 import type { Failures } from "../../sdk/placement/failures.ts";

@@ -9,7 +9,7 @@ import {
   FLEET_UNFIT_NOTICE,
   FLEETS_NOTICE,
   type FleetsNotice,
-} from "../../protocol/fleets.ts";
+} from "../../protocol/fleets/fleets.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { decodeUtf8 } from "../../protocol/wire/utf8.ts";
 import { type Answer, OfferPool } from "../../sdk/placement/offer-pool.ts";

@@ -1,8 +1,8 @@
 /** Strict isolation for the definitions of tenants. The master decides again at a launch. */
 
 import { type Author, type Identity, isTenant } from "../../api/identity.ts";
-import { type Confinable, strictRefusal } from "../../protocol/isolation.ts";
-import { PRIVATE_NETWORK } from "../../protocol/networks.ts";
+import { type Confinable, strictRefusal } from "../../protocol/tasks/isolation.ts";
+import { PRIVATE_NETWORK } from "../../protocol/tasks/networks.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Needs } from "../../sdk/placement/needs.ts";
 

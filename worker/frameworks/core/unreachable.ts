@@ -9,8 +9,8 @@
  *    time to say so.
  */
 
-import { RETURN_WINDOW_MS, type UnreachableAttempt } from "../../protocol/batch.ts";
 import { shortId } from "../../protocol/ids.ts";
+import { RETURN_WINDOW_MS, type UnreachableAttempt } from "../../protocol/runs/batch.ts";
 import type { Placement } from "../../sdk/placement/placer.ts";
 import type { Site } from "../../sdk/placement/site.ts";
 import type { OpenBatch } from "./session.ts";

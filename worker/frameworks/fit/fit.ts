@@ -3,10 +3,10 @@
  * agents from the master, so it is current after any sleep.
  */
 
-import type { ListedFleet } from "../../protocol/fleets.ts";
+import type { ListedFleet } from "../../protocol/fleets/fleets.ts";
 import type { Amounts } from "../../protocol/records/records.ts";
 import type { WhyGroup } from "../../protocol/rimrock/operator.ts";
-import type { RunFit } from "../../protocol/runs.ts";
+import type { RunFit } from "../../protocol/runs/runs.ts";
 import { idleText, spareLoads } from "../../sdk/idle-services.ts";
 import type { Operator } from "../../sdk/operator.ts";
 import { type Capacity, capacityFor, type KnownAgent } from "../../sdk/placement/capacity.ts";

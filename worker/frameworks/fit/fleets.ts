@@ -1,14 +1,14 @@
 /** The machines that fleets could add, as the master's planner describes them in `GET /fleets`. */
 
 import { coversRole } from "../../api/rights/acls.ts";
+import { GPU_SHARE } from "../../protocol/agents/gpu-attributes.ts";
 import {
   FLEET_ATTRIBUTE,
   type ListedFleet,
   type ListedFleetMachine,
-} from "../../protocol/fleets.ts";
-import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
-import { BRIDGE_NETWORK, isNetworkAbility } from "../../protocol/networks.ts";
+} from "../../protocol/fleets/fleets.ts";
 import type { Amounts } from "../../protocol/records/records.ts";
+import { BRIDGE_NETWORK, isNetworkAbility } from "../../protocol/tasks/networks.ts";
 import { SchedulerError } from "../../sdk/error.ts";
 import type { Operator } from "../../sdk/operator.ts";
 import type { KnownAgent } from "../../sdk/placement/capacity.ts";

@@ -1,6 +1,6 @@
 /** The agents and quota limits, as the master's public reads show them to the caller. */
 
-import { limitsLacking } from "../../protocol/abilities.ts";
+import { limitsLacking } from "../../protocol/agents/abilities.ts";
 import type { AgentHold } from "../../protocol/records/claims.ts";
 import type { ListedAgent } from "../../protocol/records/lists.ts";
 import type { Amounts } from "../../protocol/records/records.ts";

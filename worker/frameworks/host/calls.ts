@@ -3,9 +3,9 @@
 import { decoded } from "../../api/request.ts";
 import { validateSchedulerCall } from "../../api/validate.ts";
 import type { AuthoredCall } from "../../ports/built-in.ts";
-import { builtInPrincipal } from "../../protocol/built-in-principal.ts";
+import { builtInPrincipal } from "../../protocol/access/built-in-principal.ts";
 import { OPERATIONS_PER_CALL, ROLES_PER_FRAMEWORK } from "../../protocol/limits.ts";
-import { skippingStarting } from "../../protocol/skip-starting.ts";
+import { skippingStarting } from "../../protocol/tasks/skip-starting.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { decodeJson, encodeJson } from "../../protocol/wire/json.ts";

@@ -6,7 +6,7 @@
 import type { BuiltInName } from "../../api/built-ins.ts";
 import type { FrameworkRecord } from "../../ports/built-in.ts";
 import { EXPORT_END } from "../../ports/built-in.ts";
-import { withoutUriPasswords } from "../../protocol/secrets.ts";
+import { withoutUriPasswords } from "../../protocol/tasks/secrets.ts";
 import { splitText } from "../../std/split-text.ts";
 import type { Store } from "./store.ts";
 import { allKeys } from "./texts.ts";

@@ -2,6 +2,7 @@
 
 import * as v from "valibot";
 import { imageName } from "../../protocol/docker/image-name.ts";
+import { bytesOfFiles } from "../../protocol/files/task-files.ts";
 import {
   dependencyOutcomes,
   GANG_MEMBERS_MAX,
@@ -15,9 +16,8 @@ import {
   type RunSettings,
   type RunTask,
   type RunUpdate,
-} from "../../protocol/runs.ts";
-import { STOP_SIGNAL_NAMES, TASK_SIGNALS, taskSignalOf } from "../../protocol/signals.ts";
-import { bytesOfFiles } from "../../protocol/task-files.ts";
+} from "../../protocol/runs/runs.ts";
+import { STOP_SIGNAL_NAMES, TASK_SIGNALS, taskSignalOf } from "../../protocol/tasks/signals.ts";
 import { isObject } from "../../protocol/wire/descriptor.ts";
 import { utf8Length } from "../../protocol/wire/utf8.ts";
 import { checkRole } from "../../resources/roles.ts";

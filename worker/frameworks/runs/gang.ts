@@ -1,7 +1,15 @@
 /** What a gang adds to a run's rules, needs and launches. Pure. */
 
-import { isOnPrivateNetwork, MEMBER_LABEL, PRIVATE_NETWORK } from "../../protocol/networks.ts";
-import { GANG_MEMBERS_MAX, GANG_PER_AGENT_MAX, type RunDefinition } from "../../protocol/runs.ts";
+import {
+  GANG_MEMBERS_MAX,
+  GANG_PER_AGENT_MAX,
+  type RunDefinition,
+} from "../../protocol/runs/runs.ts";
+import {
+  isOnPrivateNetwork,
+  MEMBER_LABEL,
+  PRIVATE_NETWORK,
+} from "../../protocol/tasks/networks.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { utf8Length } from "../../protocol/wire/utf8.ts";
 import { type Needs, totalScalars } from "../../sdk/placement/needs.ts";

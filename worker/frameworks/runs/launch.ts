@@ -1,16 +1,16 @@
 /** From a run's definition to its needs and its launches. Pure. */
 
-import { containerAbilities, uriAbilities } from "../../protocol/abilities.ts";
-import { GRACE_SECONDS } from "../../protocol/batch.ts";
-import { networkAbilities } from "../../protocol/networks.ts";
+import { containerAbilities, uriAbilities } from "../../protocol/agents/abilities.ts";
+import { SLURM_AGENT, SLURM_JOB } from "../../protocol/agents/slurm-job.ts";
+import { GRACE_SECONDS } from "../../protocol/runs/batch.ts";
 import {
   LAUNCHER_DEFAULT_MEM,
   RUN_DEFAULTS,
   type RunDefinition,
   type RunTask,
-} from "../../protocol/runs.ts";
-import { WARNING_SECONDS } from "../../protocol/signals.ts";
-import { SLURM_AGENT, SLURM_JOB } from "../../protocol/slurm-job.ts";
+} from "../../protocol/runs/runs.ts";
+import { networkAbilities } from "../../protocol/tasks/networks.ts";
+import { WARNING_SECONDS } from "../../protocol/tasks/signals.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { gpuConstraints } from "../../sdk/placement/gpus.ts";
 import type { Needs } from "../../sdk/placement/needs.ts";

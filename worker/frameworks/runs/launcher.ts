@@ -1,7 +1,7 @@
 /** What the task of a gang's member becomes with `gang.launcher`. Pure. */
 
-import type { Ability } from "../../protocol/abilities.ts";
-import { LAUNCHER_PATH, type LauncherPlan } from "../../protocol/launcher.ts";
+import type { Ability } from "../../protocol/agents/abilities.ts";
+import { LAUNCHER_PATH, type LauncherPlan } from "../../protocol/agents/launcher.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { encodeUtf8 } from "../../protocol/wire/utf8.ts";
 import { assert } from "../../std/assert.ts";

@@ -1,6 +1,6 @@
 /** A run's ports and networks in a launch. Pure. */
 
-import type { RunSettings, RunTask } from "../../protocol/runs.ts";
+import type { RunSettings, RunTask } from "../../protocol/runs/runs.ts";
 import type { Port } from "../../protocol/services/run-spec.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { networkInfos } from "../task/networks.ts";

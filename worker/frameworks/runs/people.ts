@@ -3,7 +3,7 @@
 import { sightOf } from "../../api/authorizer.ts";
 import type { Identity } from "../../api/identity.ts";
 import { isRoleSeen } from "../../api/rights/seen-roles.ts";
-import type { PeopleFilter, RunPeople, RunPerson } from "../../protocol/runs.ts";
+import type { PeopleFilter, RunPeople, RunPerson } from "../../protocol/runs/runs.ts";
 import { unreachable } from "../../std/assert.ts";
 import { groupBy } from "../../std/groups.ts";
 import { formatResource } from "../../std/readable.ts";

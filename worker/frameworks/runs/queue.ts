@@ -1,8 +1,8 @@
 /** The pending runs in launch order, with what the master says about their claims. */
 
 import type { ListedClaim } from "../../protocol/records/claims.ts";
-import { endText, failuresFirst } from "../../protocol/run-text.ts";
-import type { QueuedRun, QueueFilter, RunQueue } from "../../protocol/runs.ts";
+import { endText, failuresFirst } from "../../protocol/runs/run-text.ts";
+import type { QueuedRun, QueueFilter, RunQueue } from "../../protocol/runs/runs.ts";
 import { SchedulerError } from "../../sdk/error.ts";
 import { withFirstLine } from "../../std/first-line.ts";
 import { groupBy } from "../../std/groups.ts";

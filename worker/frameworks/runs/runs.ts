@@ -3,17 +3,17 @@
 import { defaultRoleOf, sightOf } from "../../api/authorizer.ts";
 import { anyText, oneOf, pageSize, single, wholeNumber } from "../../api/parameters.ts";
 import { pathParameter } from "../../api/router.ts";
-import { lackOf } from "../../protocol/abilities.ts";
+import { lackOf } from "../../protocol/agents/abilities.ts";
 import type { RunRoutes } from "../../protocol/http/workloads.ts";
-import { RUNS_FRAMEWORK } from "../../protocol/run-tasks.ts";
+import { RUNS_FRAMEWORK } from "../../protocol/runs/run-tasks.ts";
 import {
   instanceFilters,
   RUN_DEFAULTS,
   RUN_INSTANCES_MAX,
   type RunDefinition,
   runStates,
-} from "../../protocol/runs.ts";
-import { TASK_SIGNALS, taskSignalOf } from "../../protocol/signals.ts";
+} from "../../protocol/runs/runs.ts";
+import { TASK_SIGNALS, taskSignalOf } from "../../protocol/tasks/signals.ts";
 import { tasksOf } from "../../sdk/run-task.ts";
 import { least } from "../../std/least.ts";
 import { textHash } from "../../std/text-hash.ts";

@@ -5,9 +5,8 @@ import {
   containerAbilities,
   hasRuntime,
   uriAbilities,
-} from "../../protocol/abilities.ts";
-import type { Confinable } from "../../protocol/isolation.ts";
-import { isProjectArchive } from "../../protocol/project-files.ts";
+} from "../../protocol/agents/abilities.ts";
+import { isProjectArchive } from "../../protocol/files/project-files.ts";
 import type { AgentLimits } from "../../protocol/rimrock/checks.ts";
 import { isPartial, type Port } from "../../protocol/services/run-spec.ts";
 import type {
@@ -17,6 +16,7 @@ import type {
   TaskFields,
   Volume,
 } from "../../protocol/services/task-fields.ts";
+import type { Confinable } from "../../protocol/tasks/isolation.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { assert } from "../../std/assert.ts";
 import { withoutUndefined } from "../../std/plain-json.ts";

@@ -1,7 +1,7 @@
 /** Rules for a container and its volumes: Marathon's, and what the agents cannot do. */
 
 import { readParameters } from "../../protocol/docker/parameters.ts";
-import { ARCHIVE_FOLDER, isProjectArchive } from "../../protocol/project-files.ts";
+import { ARCHIVE_FOLDER, isProjectArchive } from "../../protocol/files/project-files.ts";
 import { isPartial } from "../../protocol/services/run-spec.ts";
 import type {
   Constraint,

@@ -1,8 +1,7 @@
 /** The field `files` as the API takes it: names with their content. */
 
 import * as v from "valibot";
-import { DIGEST } from "../../protocol/blobs.ts";
-import type { RunFile } from "../../protocol/runs.ts";
+import { DIGEST } from "../../protocol/files/blobs.ts";
 import {
   archiveParts,
   bytesOfFiles,
@@ -10,7 +9,8 @@ import {
   FILES_BYTES,
   FILES_MAX,
   LARGE_FILES_ADVICE,
-} from "../../protocol/task-files.ts";
+} from "../../protocol/files/task-files.ts";
+import type { RunFile } from "../../protocol/runs/runs.ts";
 import { isInSandbox, isOutputFile } from "../../sdk/run-task.ts";
 import { formatBytes, formatNumber } from "../../std/readable.ts";
 import type { Problems } from "./refusal.ts";

@@ -4,7 +4,7 @@
  */
 
 import * as v from "valibot";
-import { artifactOf } from "../../protocol/task-files.ts";
+import { artifactOf } from "../../protocol/files/task-files.ts";
 import { isObject } from "../../protocol/wire/descriptor.ts";
 import { ok, type Result } from "../../std/result.ts";
 import { shellQuoted } from "../../std/shell-words.ts";

@@ -1,8 +1,8 @@
 /** A definition's networks and port mappings, as Marathon passes them to Mesos. */
 
-import { BRIDGE_NETWORK, PRIVATE_NETWORK, PROJECT_LABEL } from "../../protocol/networks.ts";
-import { SEGMENT_NAME, SEGMENTS_LENGTH_MAX, segmentLabels } from "../../protocol/segments.ts";
 import type { Network } from "../../protocol/services/task-fields.ts";
+import { BRIDGE_NETWORK, PRIVATE_NETWORK, PROJECT_LABEL } from "../../protocol/tasks/networks.ts";
+import { SEGMENT_NAME, SEGMENTS_LENGTH_MAX, segmentLabels } from "../../protocol/tasks/segments.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { BoundPort } from "./ports.ts";
 

@@ -7,7 +7,6 @@
  * it, but lets an agent that has only an OCI runtime run the container too.
  */
 
-import { storedDigestOf } from "../../protocol/blobs.ts";
 import {
   DOCKER_DEFAULTS,
   dockerDefaults,
@@ -19,11 +18,12 @@ import {
   isImageOverride,
 } from "../../protocol/docker/image-overrides.ts";
 import { readParameters } from "../../protocol/docker/parameters.ts";
-import { capabilityNames, DEFAULT_CAPABILITIES } from "../../protocol/isolation.ts";
-import { PRIVATE_NETWORK } from "../../protocol/networks.ts";
-import { isProjectArchive } from "../../protocol/project-files.ts";
+import { storedDigestOf } from "../../protocol/files/blobs.ts";
+import { isProjectArchive } from "../../protocol/files/project-files.ts";
 import { ATTACHED_LABEL } from "../../protocol/services/one-off.ts";
 import type { Docker, TaskFields } from "../../protocol/services/task-fields.ts";
+import { capabilityNames, DEFAULT_CAPABILITIES } from "../../protocol/tasks/isolation.ts";
+import { PRIVATE_NETWORK } from "../../protocol/tasks/networks.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { withoutUndefined } from "../../std/plain-json.ts";
 import { dockerNetwork, passedParameters } from "./docker-parameters.ts";

@@ -1,8 +1,8 @@
 /** The fields that say how runs and jobs wait in the queue. */
 
 import * as v from "valibot";
-import { DEFAULT_BACKOFF } from "../../protocol/batch.ts";
-import { PRIORITY_MAX, RUN_INSTANCES_MAX, RUN_PARAMETER_BYTES } from "../../protocol/runs.ts";
+import { DEFAULT_BACKOFF } from "../../protocol/runs/batch.ts";
+import { PRIORITY_MAX, RUN_INSTANCES_MAX, RUN_PARAMETER_BYTES } from "../../protocol/runs/runs.ts";
 import { formatNumber } from "../../std/readable.ts";
 import type { Problems } from "./refusal.ts";
 import {

@@ -2,7 +2,7 @@
 
 import * as v from "valibot";
 import { type DefinitionKind, foreignFormat, namedKind } from "../../protocol/definition-kind.ts";
-import type { RunVolume } from "../../protocol/runs.ts";
+import type { RunVolume } from "../../protocol/runs/runs.ts";
 import type { HostPort, PortProtocol } from "../../protocol/services/task-fields.ts";
 import { isObject } from "../../protocol/wire/descriptor.ts";
 import { ok, type Result } from "../../std/result.ts";

@@ -1,7 +1,7 @@
 /** Candidates for the short fields of `long-form.ts`, in reverse. `shorten.ts` verifies each. */
 
+import { splitFetch } from "../../protocol/files/task-files.ts";
 import type { Artifact, Container, PortMapping } from "../../protocol/services/task-fields.ts";
-import { splitFetch } from "../../protocol/task-files.ts";
 import { isObject } from "../../protocol/wire/descriptor.ts";
 import { withoutUndefined } from "../../std/plain-json.ts";
 import type { Document, Rewrite } from "./shorten.ts";

@@ -1,8 +1,7 @@
 /** Rules for the fields of one task that a schema cannot express. The sentences are Marathon's. */
 
+import { GPU_SHARE } from "../../protocol/agents/gpu-attributes.ts";
 import type { CommonFields } from "../../protocol/common-fields.ts";
-import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
-import { PRIVATE_NETWORK, TASK_NETWORKS_MAX } from "../../protocol/networks.ts";
 import type {
   Artifact,
   Constraint,
@@ -13,6 +12,7 @@ import type {
   TaskFields,
   Variables,
 } from "../../protocol/services/task-fields.ts";
+import { PRIVATE_NETWORK, TASK_NETWORKS_MAX } from "../../protocol/tasks/networks.ts";
 import { utf8Length } from "../../protocol/wire/utf8.ts";
 import { deviceKindProblem } from "../../sdk/placement/gpus.ts";
 import { constraintProblems } from "./constraints.ts";

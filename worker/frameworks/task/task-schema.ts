@@ -2,8 +2,8 @@
 
 import * as v from "valibot";
 import { imageName } from "../../protocol/docker/image-name.ts";
-import { SECRET_NAME, SECRET_NAME_RULE } from "../../protocol/secrets.ts";
-import { SEGMENT_NAME, SEGMENTS_MAX } from "../../protocol/segments.ts";
+import { SECRET_NAME, SECRET_NAME_RULE } from "../../protocol/tasks/secrets.ts";
+import { SEGMENT_NAME, SEGMENTS_MAX } from "../../protocol/tasks/segments.ts";
 import { isObject } from "../../protocol/wire/descriptor.ts";
 import { utf8Length } from "../../protocol/wire/utf8.ts";
 import {

@@ -1,7 +1,7 @@
 /** What an accepted definition says without effect. A warning is a sentence. */
 
-import { isOnPrivateNetwork } from "../../protocol/networks.ts";
 import type { TaskFields } from "../../protocol/services/task-fields.ts";
+import { isOnPrivateNetwork } from "../../protocol/tasks/networks.ts";
 import { isObject } from "../../protocol/wire/descriptor.ts";
 import { cutText } from "../../std/cut-text.ts";
 import { parameterWarnings } from "./docker-parameters.ts";

@@ -20,7 +20,7 @@ import {
   PARTS_WITHOUT_STEPS_MAX,
   STEP_PARTS,
   type UnfinishedCommit,
-} from "../../protocol/blobs.ts";
+} from "../../protocol/files/blobs.ts";
 import { err, ok } from "../../std/result.ts";
 import { type Hash, nativeHash, ResumableHash, type SavedHash } from "./hashes.ts";
 

@@ -12,7 +12,7 @@ import { refusedCall } from "../../api/master-errors.ts";
 import { JSON_ONLY, readPost } from "../../api/request.ts";
 import { fieldMissing, invalidCall } from "../../api/request-errors.ts";
 import type { RelayedCall } from "../../ports/ports.ts";
-import { upgradeProblem } from "../../protocol/agent-upgrade.ts";
+import { upgradeProblem } from "../../protocol/agents/agent-upgrade.ts";
 import type { AgentId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
 import { UNDELIVERED_HEADER } from "../../protocol/trace.ts";

@@ -23,7 +23,7 @@ import {
   type OfRole,
   PARTS_MAX,
   UPLOAD_METRICS,
-} from "../../protocol/blobs.ts";
+} from "../../protocol/files/blobs.ts";
 import { REQUEST_BYTES, REQUEST_JSON } from "../../protocol/limits.ts";
 import { parseJson } from "../../protocol/wire/json-text.ts";
 import { NO_ROOM } from "../../runtime/reservation.ts";

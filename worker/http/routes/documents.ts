@@ -14,8 +14,8 @@ import {
 } from "../../api/request.ts";
 import { asLine, requestErrors } from "../../api/request-errors.ts";
 import { type DocumentPath, ObjectOlder } from "../../ports/ports.ts";
-import { UPLOAD_METRICS } from "../../protocol/blobs.ts";
 import type { VersionFacts } from "../../protocol/build-facts.ts";
+import { UPLOAD_METRICS } from "../../protocol/files/blobs.ts";
 import { FULL_DISKS_METRIC } from "../../protocol/records/alerts.ts";
 import { VERSION } from "../../protocol/user-agent.ts";
 import { double, object, string } from "../../protocol/wire/json-document.ts";

@@ -4,7 +4,7 @@ import { edgeErrors } from "../../api/edge-errors.ts";
 import { truth } from "../../api/parameters.ts";
 import { pathParameter } from "../../api/router.ts";
 import { signToken } from "../../auth/tokens.ts";
-import type { StartOrder } from "../../protocol/fleets.ts";
+import type { StartOrder } from "../../protocol/fleets/fleets.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { readText } from "../context.ts";
 import {

@@ -9,7 +9,7 @@ import type { Shard } from "../../durable/metrics/scrape.ts";
 import type { Visitor } from "../../ports/built-in.ts";
 import { type AgentAnswers, ObjectUnreached } from "../../ports/ports.ts";
 import type { AgentId, RelayId } from "../../protocol/ids.ts";
-import type { RunPeople } from "../../protocol/runs.ts";
+import type { RunPeople } from "../../protocol/runs/runs.ts";
 import { decodeJson } from "../../protocol/wire/json.ts";
 import { systemRuntime, within } from "../../runtime/runtime.ts";
 import type { EdgeContext } from "../context.ts";

@@ -11,7 +11,7 @@ import {
   probeSteps,
   type RoundTrip,
   SCRATCH_CLUSTER,
-} from "../../protocol/probe.ts";
+} from "../../protocol/cloudflare/probe.ts";
 import { systemRuntime, within } from "../../runtime/runtime.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import { type Handler, readQuery, reply } from "../handler.ts";

@@ -1,7 +1,7 @@
 /**
  * `GET /runs/ID/log`: a run's log as plain text, from its agent or else from the bucket. The Worker
  * holds one record at a time. A client that accepts `LOG_TYPE` gets the records of
- * `protocol/log-stream.ts` instead, with which it can resume even after old files were deleted.
+ * `protocol/files/log-stream.ts` instead, and can then resume after old files were deleted.
  */
 
 import type { Answer } from "../../api/answer.ts";
@@ -9,7 +9,6 @@ import { logErrors } from "../../api/output-errors.ts";
 import { anyText, oneOf, truth, wholeNumber } from "../../api/parameters.ts";
 import { requestErrors } from "../../api/request-errors.ts";
 import { CALL_NAME_HEADER } from "../../ports/ports.ts";
-import type { RunLogParameters } from "../../protocol/http/cluster.ts";
 import {
   decodeLogRecord,
   encodeLogRecord,
@@ -19,9 +18,10 @@ import {
   type LogRecord,
   logAccept,
   readLogAccept,
-} from "../../protocol/log-stream.ts";
-import { RUN_INSTANCES_MAX } from "../../protocol/runs.ts";
-import { ATTEMPT_HEADER, outputStreams, SKIPPED_HEADER } from "../../protocol/task-output.ts";
+} from "../../protocol/files/log-stream.ts";
+import { ATTEMPT_HEADER, outputStreams, SKIPPED_HEADER } from "../../protocol/files/task-output.ts";
+import type { RunLogParameters } from "../../protocol/http/cluster.ts";
+import { RUN_INSTANCES_MAX } from "../../protocol/runs/runs.ts";
 import { RecordDecoder } from "../../protocol/wire/record-io.ts";
 import { encodeUtf8 } from "../../protocol/wire/utf8.ts";
 import type { Runtime } from "../../runtime/runtime.ts";

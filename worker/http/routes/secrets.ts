@@ -11,7 +11,7 @@ import { linkError, unreadable } from "../../ports/link-api.ts";
 import { DEFAULT_CLUSTER } from "../../protocol/deployment.ts";
 import type * as link from "../../protocol/link/messages.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
-import { SECRET_BYTES, SECRETS_PER_CLUSTER } from "../../protocol/secrets.ts";
+import { SECRET_BYTES, SECRETS_PER_CLUSTER } from "../../protocol/tasks/secrets.ts";
 import { type EdgeContext, requestOf } from "../context.ts";
 import {
   type ContextOf,

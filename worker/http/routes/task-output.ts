@@ -10,13 +10,13 @@ import type { Permission } from "../../api/permission.ts";
 import { type Checked, JSON_ONLY, readPost } from "../../api/request.ts";
 import { requestErrors } from "../../api/request-errors.ts";
 import { linkError, unreadable } from "../../ports/link-api.ts";
-import type * as link from "../../protocol/link/messages.ts";
 import {
   OUTPUT_FILES_MAX,
   OUTPUT_OWNER_BYTES,
   outputStreams,
   SKIPPED_HEADER,
-} from "../../protocol/task-output.ts";
+} from "../../protocol/files/task-output.ts";
+import type * as link from "../../protocol/link/messages.ts";
 import { utf8Length } from "../../protocol/wire/utf8.ts";
 import { err, ok } from "../../std/result.ts";
 import type { Bucket, ObjectName, StoredOutput } from "../bucket.ts";

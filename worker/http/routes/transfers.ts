@@ -11,7 +11,7 @@ import { rolesProblem } from "../../api/identity.ts";
 import { anyText } from "../../api/parameters.ts";
 import { requestErrors } from "../../api/request-errors.ts";
 import { linkError } from "../../ports/link-api.ts";
-import { PART_BYTES } from "../../protocol/blobs.ts";
+import { PART_BYTES } from "../../protocol/files/blobs.ts";
 import { deleteBelow, TRANSFER } from "../blobs/store.ts";
 import type { EdgeAnswer, EdgeContext } from "../context.ts";
 import { EMPTY, type Handlers, type Outcome, readQuery } from "../handler.ts";

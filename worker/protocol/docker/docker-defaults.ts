@@ -5,7 +5,7 @@
  */
 
 import { err, ok, type Result } from "../../std/result.ts";
-import { DEFAULT_CAPABILITIES } from "../linux-capabilities.ts";
+import { DEFAULT_CAPABILITIES } from "../tasks/linux-capabilities.ts";
 import type * as mesos from "../v1/mesos.ts";
 
 /** Follows `AS_DOCKER`. Without it, none of the parameters below has an effect. */

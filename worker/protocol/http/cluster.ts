@@ -1,5 +1,6 @@
 /** The routes that operate a cluster. `contract.ts` explains the entries. */
 
+import type { ProbeQuery, ProbeResult } from "../cloudflare/probe.ts";
 import type {
   BlobCommit,
   MissingBlob,
@@ -8,15 +9,14 @@ import type {
   OfTransfer,
   OfTransferPart,
   UnfinishedCommit,
-} from "../blobs.ts";
-import type { FleetList, FleetOrders, FleetSync } from "../fleets.ts";
+} from "../files/blobs.ts";
+import type { OutputStream } from "../files/task-output.ts";
+import type { FleetList, FleetOrders, FleetSync } from "../fleets/fleets.ts";
 import type * as link from "../link/messages.ts";
-import type { ProbeQuery, ProbeResult } from "../probe.ts";
 import type { AddedHook, HookAttempt, HookList, ListedHook } from "../records/hooks.ts";
 import type * as rimrock from "../rimrock/operator.ts";
 import type { Linked, VolumeLink } from "../services/volume-rename.ts";
 import type { OfVolume, Uploaded, UploadPart, VolumeUsage } from "../services/volumes.ts";
-import type { OutputStream } from "../task-output.ts";
 
 /** The IDs of a task and its framework. */
 export interface OfTask {

@@ -2,7 +2,7 @@
 
 import type * as jobs from "../jobs/answers.ts";
 import type { JobDefinition, RunInput, Schedule, SchedulePreview } from "../jobs/job.ts";
-import type * as runs from "../runs.ts";
+import type * as runs from "../runs/runs.ts";
 import type * as services from "../services/answers.ts";
 import type { BackupRequest, BackupTask } from "../services/backups.ts";
 import type { EndpointFilter, EndpointPage } from "../services/endpoints.ts";

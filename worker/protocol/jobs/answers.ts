@@ -1,8 +1,8 @@
 /** The parameters and answers of `<cluster>/jobs`. A run is named by its job and its due time. */
 
-import type { UnreachableAttempt } from "../batch.ts";
 import type { Counts } from "../records/lists.ts";
 import type { Time } from "../records/records.ts";
+import type { UnreachableAttempt } from "../runs/batch.ts";
 import type { FieldChange, Page, PageRequest } from "../services/answers.ts";
 import type { Labels } from "../services/task-fields.ts";
 import type { TaskState } from "../v1/mesos.ts";

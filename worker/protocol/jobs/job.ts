@@ -1,6 +1,6 @@
 /** A job's definition, as people write it and as it is stored. */
 
-import type { Backoff } from "../batch.ts";
+import type { Backoff } from "../runs/batch.ts";
 import type { HostPort, TaskFields, Written } from "../services/task-fields.ts";
 
 /** Due times have at least a second between them. */

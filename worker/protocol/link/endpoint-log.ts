@@ -6,10 +6,10 @@
  * leads from one version to another. The whole table is just the steps from `NO_VERSION`.
  */
 
-import type { OpenPort } from "../segments.ts";
 import type { Address, InstanceHost, PortRoute, ServiceEndpoints } from "../services/endpoints.ts";
 import type { PublishedPort } from "../services/network-options.ts";
 import type { Segment } from "../services/task-fields.ts";
+import type { OpenPort } from "../tasks/segments.ts";
 import type { EndpointChanges } from "./messages.ts";
 import type { Peer } from "./peers.ts";
 

@@ -1,4 +1,4 @@
-/** Entries of `RegisterRequest.features`. `../spare.ts` has another. */
+/** Entries of `RegisterRequest.features`. `../agents/spare.ts` has another. */
 
 export const SEEDS_ONCE_FEATURE = "seeds_once";
 /** Its archives of volumes keep extended attributes, ACLs and the holes in sparse files. */

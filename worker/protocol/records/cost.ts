@@ -1,6 +1,6 @@
 /** The response of `GET /cost`. */
 
-import type { Bill, BilledUsage } from "../billing.ts";
+import type { Bill, BilledUsage } from "../cloudflare/billing.ts";
 
 export const COST_HOURS_MAX = 24;
 

@@ -1,8 +1,8 @@
 /** An event in one line, for people. It contains users' text as they wrote it. */
 
 import { formatCount, formatSpan } from "../../std/readable.ts";
-import { isBuiltIn } from "../built-in-principal.ts";
-import { GPU_FAILURES_ATTRIBUTE } from "../gpu-attributes.ts";
+import { isBuiltIn } from "../access/built-in-principal.ts";
+import { GPU_FAILURES_ATTRIBUTE } from "../agents/gpu-attributes.ts";
 import { shortId } from "../ids.ts";
 import { JOBS_FRAMEWORK, jobOf } from "../jobs/framework.ts";
 import { SERVICES_FRAMEWORK, serviceOf } from "../services/framework.ts";

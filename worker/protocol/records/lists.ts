@@ -1,6 +1,6 @@
 /** The parameters and answers of `/tasks/search`, `/agents/search` and `/frameworks/search`. */
 
-import type { AgentFeature } from "../abilities.ts";
+import type { AgentFeature } from "../agents/abilities.ts";
 import type { AgentNetwork } from "../rimrock/checks.ts";
 import type * as mesos from "../v1/mesos.ts";
 import type { AgentHold } from "./claims.ts";

@@ -1,5 +1,5 @@
 /** How the services framework and its tasks appear in the master's records. */
-import { builtInPrincipal } from "../built-in-principal.ts";
+import { builtInPrincipal } from "../access/built-in-principal.ts";
 import type { TaskRecord } from "../records/records.ts";
 
 export const SERVICES_FRAMEWORK = "marathon";

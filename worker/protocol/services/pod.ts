@@ -1,6 +1,6 @@
 /** A pod: containers that share an agent, a network and volumes, and start and end together. */
 
-import type { RunFile } from "../runs.ts";
+import type { RunFile } from "../runs/runs.ts";
 import type { Check, Command, PodHealthCheck } from "./checks.ts";
 import type {
   KillSelection,

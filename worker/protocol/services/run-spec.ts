@@ -3,7 +3,7 @@
  * `secrets`, `networks` and `rimrock`.
  */
 
-import { IMAGE_VOLUMES } from "../project-files.ts";
+import { IMAGE_VOLUMES } from "../files/project-files.ts";
 import type { App, AppFile } from "./app.ts";
 import type { GroupFile } from "./group.ts";
 import type { Pod, PodFile, Scheduling } from "./pod.ts";

@@ -1,7 +1,7 @@
 /** The data that is lost with an agent. */
 
-import { printable } from "../../protocol/file-name.ts";
-import { INGRESS_SERVICE } from "../../protocol/router.ts";
+import { INGRESS_SERVICE } from "../../protocol/agents/router.ts";
+import { printable } from "../../protocol/files/file-name.ts";
 import type { Volume } from "../../protocol/services/volumes.ts";
 import { SchedulerError } from "../error.ts";
 import type { Operator } from "../operator.ts";

@@ -1,7 +1,7 @@
 /** Waits for a drain. The master runs the drain, so it goes on when the wait has ended. */
 
 import { shortId } from "../../protocol/ids.ts";
-import { batchWorkOf } from "../../protocol/run-tasks.ts";
+import { batchWorkOf } from "../../protocol/runs/run-tasks.ts";
 import { formatCount, lastOf } from "../../std/readable.ts";
 import { sleep } from "../clock.ts";
 import { SchedulerError } from "../error.ts";

@@ -1,8 +1,8 @@
 /** What an agent still has, what retiring does about it, and what forbids that. */
 
-import { printable } from "../../protocol/file-name.ts";
+import { INGRESS_SERVICE } from "../../protocol/agents/router.ts";
+import { printable } from "../../protocol/files/file-name.ts";
 import type { ListedAgent } from "../../protocol/records/lists.ts";
-import { INGRESS_SERVICE } from "../../protocol/router.ts";
 import type { DrainedService } from "../../protocol/services/answers.ts";
 import { withDeadline } from "../../protocol/services/drain-deadline.ts";
 import { writtenHostPathsOf } from "../../protocol/services/run-spec.ts";

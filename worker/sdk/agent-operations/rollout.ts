@@ -3,7 +3,7 @@
  * itself, so an interrupted rollout continues when it is run again.
  */
 
-import { UPGRADE_STEP_MS } from "../../protocol/agent-upgrade.ts";
+import { UPGRADE_STEP_MS } from "../../protocol/agents/agent-upgrade.ts";
 import type * as link from "../../protocol/link/messages.ts";
 import { SchedulerError } from "../error.ts";
 import { failIfAborted, reasonOf } from "../operation.ts";

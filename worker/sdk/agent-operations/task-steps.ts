@@ -1,7 +1,7 @@
 /** What the plan of a retirement says about the agent's tasks and their output. */
 
 import { DRAIN_DEADLINE_SECONDS } from "../../protocol/limits.ts";
-import { batchWorkOf } from "../../protocol/run-tasks.ts";
+import { batchWorkOf } from "../../protocol/runs/run-tasks.ts";
 import { HOUR_MS, MINUTE_MS } from "../../std/periods.ts";
 import { lastOf } from "../../std/readable.ts";
 import type { Operator } from "../operator.ts";

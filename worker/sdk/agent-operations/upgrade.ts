@@ -4,7 +4,7 @@ import {
   UPGRADE_TIMEOUT_MS,
   UPGRADE_TRIAL_MS,
   upgradeProblem,
-} from "../../protocol/agent-upgrade.ts";
+} from "../../protocol/agents/agent-upgrade.ts";
 import { sleep } from "../clock.ts";
 import { failOption, type OperationCallbacks } from "../operation.ts";
 import type { Operator } from "../operator.ts";

@@ -1,5 +1,5 @@
 /** Finds out whether a built-in framework is in use, without starting its object. */
-import { builtInPrincipal } from "../../protocol/built-in-principal.ts";
+import { builtInPrincipal } from "../../protocol/access/built-in-principal.ts";
 import type { ListPage } from "../../protocol/records/lists.ts";
 import { type Get, searchList } from "../get.ts";
 

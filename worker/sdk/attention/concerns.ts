@@ -19,7 +19,7 @@ import {
 import { type TaskRecord, type Time, timeOf } from "../../protocol/records/records.ts";
 import type { RoleDocument } from "../../protocol/records/roles.ts";
 import { statusText } from "../../protocol/records/status-text.ts";
-import { runOf } from "../../protocol/run-tasks.ts";
+import { runOf } from "../../protocol/runs/run-tasks.ts";
 import { formatAmount, formatCount, formatSpan } from "../../std/readable.ts";
 import { agentTrouble, agentWord } from "../views/agent.ts";
 

@@ -1,6 +1,6 @@
 /** Agents whose disks are filling up, and roles that are filling the store of uploads. */
 
-import { UPLOAD_METRICS } from "../../protocol/blobs.ts";
+import { UPLOAD_METRICS } from "../../protocol/files/blobs.ts";
 import { DISK_PRESSURE_ATTRIBUTE } from "../../protocol/records/agent-state.ts";
 import { SERVICES_FRAMEWORK } from "../../protocol/services/framework.ts";
 import { teamName } from "../../std/first-line.ts";

@@ -1,5 +1,9 @@
 /** The broken parts that Rimrock reports about itself. */
-import { COUNTED_LIMITS, FREE_PLAN_METRICS, warningText } from "../../protocol/free-plan.ts";
+import {
+  COUNTED_LIMITS,
+  FREE_PLAN_METRICS,
+  warningText,
+} from "../../protocol/cloudflare/free-plan.ts";
 import { DISK_FULL_TEXT } from "../../protocol/records/alerts.ts";
 import { FAULT_ATTRIBUTE, faultOf, MACHINE_FAULTS } from "../../protocol/records/machine-faults.ts";
 import { type Get, searchList } from "../get.ts";

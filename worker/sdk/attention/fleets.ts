@@ -1,6 +1,6 @@
 /** The problems that the master has found in its fleets. */
 
-import { FLEETS_METRIC } from "../../protocol/fleets.ts";
+import { FLEETS_METRIC } from "../../protocol/fleets/fleets.ts";
 import type { Get } from "../get.ts";
 import { type Concern, concern } from "./concerns.ts";
 

@@ -1,5 +1,5 @@
 /** GPUs that have failed, and those that tasks hold without using them. */
-import { GPU_FAILURES_ATTRIBUTE } from "../../protocol/gpu-attributes.ts";
+import { GPU_FAILURES_ATTRIBUTE } from "../../protocol/agents/gpu-attributes.ts";
 import { formatCount } from "../../std/readable.ts";
 import { type Get, searchList } from "../get.ts";
 import { type Concern, concern } from "./concerns.ts";

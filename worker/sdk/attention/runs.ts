@@ -1,9 +1,9 @@
 /** The runs that are stuck on an unreachable agent, or held after an import. */
 
-import type { UnreachableAttempt } from "../../protocol/batch.ts";
 import type { ListPage } from "../../protocol/records/lists.ts";
-import { RUNS_FRAMEWORK } from "../../protocol/run-tasks.ts";
-import type { RunPage } from "../../protocol/runs.ts";
+import type { UnreachableAttempt } from "../../protocol/runs/batch.ts";
+import { RUNS_FRAMEWORK } from "../../protocol/runs/run-tasks.ts";
+import type { RunPage } from "../../protocol/runs/runs.ts";
 import { formatCount } from "../../std/readable.ts";
 import { SchedulerError } from "../error.ts";
 import type { Get } from "../get.ts";

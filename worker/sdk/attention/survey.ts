@@ -1,13 +1,13 @@
 /** The few small reads behind the web UI's overview and `rimrock status`. */
 
-import { UPLOAD_METRICS } from "../../protocol/blobs.ts";
-import { isBuiltIn } from "../../protocol/built-in-principal.ts";
-import { FLEETS_METRIC } from "../../protocol/fleets.ts";
+import { isBuiltIn } from "../../protocol/access/built-in-principal.ts";
+import { UPLOAD_METRICS } from "../../protocol/files/blobs.ts";
+import { FLEETS_METRIC } from "../../protocol/fleets/fleets.ts";
 import { jobOf } from "../../protocol/jobs/framework.ts";
 import { FULL_DISKS_METRIC, LOST_FRAMEWORKS_METRIC } from "../../protocol/records/alerts.ts";
 import type { Counts, ListedFramework, ListKind, ListPage } from "../../protocol/records/lists.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
-import { runOf } from "../../protocol/run-tasks.ts";
+import { runOf } from "../../protocol/runs/run-tasks.ts";
 import { isBackupTask } from "../../protocol/services/backups.ts";
 import { serviceOf } from "../../protocol/services/framework.ts";
 import { formatCount } from "../../std/readable.ts";

@@ -9,7 +9,7 @@ import {
   INGRESS_SERVICE,
   ROUTER_ATTRIBUTE,
   SHARING,
-} from "../../protocol/router.ts";
+} from "../../protocol/agents/router.ts";
 import { encodeBase64 } from "../../protocol/wire/base64.ts";
 import { shellQuoted } from "../../std/shell-words.ts";
 import { labelsOf, METRICS_PORT, patternOf, routerPattern, type Settings } from "./tunnel.ts";

@@ -1,6 +1,6 @@
 /** Takes Caddy off a machine that is being retired, without losing its certificates. */
 
-import { INGRESS_SERVICE } from "../../protocol/router.ts";
+import { INGRESS_SERVICE } from "../../protocol/agents/router.ts";
 import { sleep } from "../clock.ts";
 import { SchedulerError } from "../error.ts";
 import { type Context, fail, failIfAborted } from "../operation.ts";

@@ -1,6 +1,6 @@
 /** The machines that run Caddy: which ones to use, and what each of them holds. */
 
-import { INGRESS_SERVICE, SHARING, type SharingReport } from "../../protocol/router.ts";
+import { INGRESS_SERVICE, SHARING, type SharingReport } from "../../protocol/agents/router.ts";
 import type { Service } from "../../protocol/services/answers.ts";
 import { sleep } from "../clock.ts";
 import { type Context, fail, failIfAborted } from "../operation.ts";

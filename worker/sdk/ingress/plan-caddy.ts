@@ -1,6 +1,6 @@
 /** Works out where Caddy runs and with which definition, and deploys it. */
 
-import { SHARING } from "../../protocol/router.ts";
+import { SHARING } from "../../protocol/agents/router.ts";
 import type { Changed, ChangeParameters, Plan, Service } from "../../protocol/services/answers.ts";
 import { type Context, fail } from "../operation.ts";
 import { caddyDefinition, certificatesOf, isShared, machinesOf } from "./caddy.ts";

@@ -1,6 +1,6 @@
 /** Deploys a Cloudflare Tunnel with its token, and removes either kind of ingress. */
 
-import { INGRESS_SERVICE, SHARING } from "../../protocol/router.ts";
+import { INGRESS_SERVICE, SHARING } from "../../protocol/agents/router.ts";
 import type { Changed, ChangeParameters, Plan } from "../../protocol/services/answers.ts";
 import type { Operator } from "../operator.ts";
 import { readIngress, tokenUpdated } from "./state.ts";

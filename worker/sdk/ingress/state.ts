@@ -1,6 +1,6 @@
 /** Reads the ingress from the cluster, and what the user must set at Cloudflare. */
 
-import { INGRESS_SERVICE, LOCAL_DOMAIN, ROUTER_ATTRIBUTE } from "../../protocol/router.ts";
+import { INGRESS_SERVICE, LOCAL_DOMAIN, ROUTER_ATTRIBUTE } from "../../protocol/agents/router.ts";
 import type { Service } from "../../protocol/services/answers.ts";
 import { SchedulerError } from "../error.ts";
 import { fail } from "../operation.ts";

@@ -1,11 +1,11 @@
 /** The service that runs `cloudflared`: where it can run, its definition, and its token. */
 
-import { lackOf, limitsLacking } from "../../protocol/abilities.ts";
-import { CLOUDFLARED_PORT } from "../../protocol/networks.ts";
+import { lackOf, limitsLacking } from "../../protocol/agents/abilities.ts";
+import { INGRESS_SERVICE, ROUTER_ATTRIBUTE, routerOf } from "../../protocol/agents/router.ts";
 import type { ListedAgent } from "../../protocol/records/lists.ts";
-import { INGRESS_SERVICE, ROUTER_ATTRIBUTE, routerOf } from "../../protocol/router.ts";
 import type { AppFile } from "../../protocol/services/app.ts";
 import type { Labels } from "../../protocol/services/task-fields.ts";
+import { CLOUDFLARED_PORT } from "../../protocol/tasks/networks.ts";
 import { sha256Hex } from "../sha256.ts";
 
 export const TOKEN_SECRET = "rimrock-ingress-token";

@@ -3,7 +3,7 @@
  * so a batch of offers needs to reject each agent once.
  */
 
-import { hasValue, isValue } from "../../protocol/attribute-text.ts";
+import { hasValue, isValue } from "../../protocol/agents/attribute-text.ts";
 import { compileExpression, expressionErrors } from "../../protocol/expression.ts";
 import { unreachable } from "../../std/assert.ts";
 import { describeError } from "../../std/error-table.ts";

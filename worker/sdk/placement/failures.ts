@@ -1,6 +1,6 @@
 /** Where recent launches failed, so that the next one tries another agent or another port first. */
 
-import { busyPortsOf } from "../../protocol/busy-ports.ts";
+import { busyPortsOf } from "../../protocol/agents/busy-ports.ts";
 import type { Needs } from "./needs.ts";
 import type { Site } from "./site.ts";
 

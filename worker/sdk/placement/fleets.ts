@@ -1,6 +1,6 @@
 /** What the machines of fleets refuse to run. Their offers say so in `rimrock_terms.fleet`. */
 
-import { lackOf } from "../../protocol/abilities.ts";
+import { lackOf } from "../../protocol/agents/abilities.ts";
 import type { FleetTerms } from "../../protocol/rimrock/sharing.ts";
 import { wantsGpus } from "./gpus.ts";
 import { keepsData, type Needs, totalScalars } from "./needs.ts";

@@ -1,12 +1,12 @@
 /** The GPUs and other devices that a task asks for, and the agents that have such GPUs. */
 
-import type { CommonFields } from "../../protocol/common-fields.ts";
 import {
   GPU_MEMORY_ATTRIBUTE,
   GPU_MODEL_ATTRIBUTE,
   GPU_SHARE,
   gpuFillRank,
-} from "../../protocol/gpu-attributes.ts";
+} from "../../protocol/agents/gpu-attributes.ts";
+import type { CommonFields } from "../../protocol/common-fields.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { formatAmount } from "../../std/readable.ts";
 import { scalarOf } from "../resources.ts";

@@ -1,6 +1,6 @@
 /** What one instance asks of an agent. Plain JSON. */
 
-import type { Ability } from "../../protocol/abilities.ts";
+import type { Ability } from "../../protocol/agents/abilities.ts";
 
 /** What one instance requires from an agent. It is plain JSON. */
 export interface Needs {

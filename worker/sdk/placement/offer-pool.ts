@@ -3,7 +3,7 @@
  * one role are used together.
  */
 
-import { type Ability, lackOf } from "../../protocol/abilities.ts";
+import { type Ability, lackOf } from "../../protocol/agents/abilities.ts";
 import { OPERATIONS_PER_CALL } from "../../protocol/limits.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";

@@ -1,6 +1,6 @@
 /** Chooses an agent for one instance of a service after another. */
 
-import { lackOf } from "../../protocol/abilities.ts";
+import { lackOf } from "../../protocol/agents/abilities.ts";
 import type { FleetTerms } from "../../protocol/rimrock/sharing.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { ANY_ROLE } from "../../resources/roles.ts";

@@ -1,6 +1,6 @@
 /** An agent as constraints see it. */
 
-import { comparedText } from "../../protocol/attribute-text.ts";
+import { comparedText } from "../../protocol/agents/attribute-text.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 
 /**

@@ -21,7 +21,7 @@
  */
 
 import type { FrameworkId } from "../../protocol/ids.ts";
-import { skippingStarting } from "../../protocol/skip-starting.ts";
+import { skippingStarting } from "../../protocol/tasks/skip-starting.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as wire from "../../protocol/v1/scheduler.ts";
 import { type ClaimOptions, Claims, type ResourceClaim } from "../claims.ts";

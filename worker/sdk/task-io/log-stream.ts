@@ -1,6 +1,6 @@
 /**
- * Receives a log that its agent pushes (`protocol/log-stream.ts`). Whenever a response ends or
- * breaks off, the next request continues from the last record that was yielded.
+ * Receives a log that its agent pushes (`protocol/files/log-stream.ts`). Whenever a response ends
+ * or breaks off, the next request continues from the last record that was yielded.
  */
 import {
   decodeLogRecord,
@@ -11,8 +11,8 @@ import {
   type LogView,
   logAccept,
   logStartAccept,
-} from "../../protocol/log-stream.ts";
-import { type OutputMark, parseMarks } from "../../protocol/output-times.ts";
+} from "../../protocol/files/log-stream.ts";
+import { type OutputMark, parseMarks } from "../../protocol/files/output-times.ts";
 import { RecordDecoder } from "../../protocol/wire/record-io.ts";
 import { SchedulerError } from "../error.ts";
 import type { Operator } from "../operator.ts";

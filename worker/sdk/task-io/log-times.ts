@@ -2,7 +2,7 @@
  * Dates the lines of logs, and merges logs by those times. No byte is changed, added or reordered
  * within a log, and no line is split by a line of another log.
  */
-import type { OutputMark } from "../../protocol/output-times.ts";
+import type { OutputMark } from "../../protocol/files/output-times.ts";
 import { type Clock, sleep } from "../clock.ts";
 import { bodyOf } from "./bursts.ts";
 

@@ -1,6 +1,6 @@
 /** Reads a log that is on an agent: all of it, a time range or its last lines, and what follows. */
-import type { LogPosition } from "../../protocol/log-stream.ts";
-import { type OutputMark, offsetSince } from "../../protocol/output-times.ts";
+import type { LogPosition } from "../../protocol/files/log-stream.ts";
+import { type OutputMark, offsetSince } from "../../protocol/files/output-times.ts";
 import { SchedulerError } from "../error.ts";
 import type { Operator } from "../operator.ts";
 import type { AgentPlace } from "./agent-files.ts";

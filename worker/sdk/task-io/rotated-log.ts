@@ -7,14 +7,14 @@
  * work for a log whose lines are all identical.)
  */
 
-import { rotatedFileId } from "../../protocol/log-stream.ts";
+import { rotatedFileId } from "../../protocol/files/log-stream.ts";
 import {
   joinMarks,
   OUTPUT_TIMES_BYTES,
   type OutputMark,
   type SampledFile,
   timesPathOf,
-} from "../../protocol/output-times.ts";
+} from "../../protocol/files/output-times.ts";
 import type { FileInfo } from "../../protocol/v1/mesos.ts";
 import { sleep } from "../clock.ts";
 import { SchedulerError } from "../error.ts";

@@ -4,7 +4,7 @@
  * The agent pushes new output. An agent that is too old for that, or has too many readers, is
  * polled: quickly while the file grows, and less often while it does not.
  */
-import type { LogPosition } from "../../protocol/log-stream.ts";
+import type { LogPosition } from "../../protocol/files/log-stream.ts";
 import { sleep } from "../clock.ts";
 import { SchedulerError } from "../error.ts";
 import type { Operator } from "../operator.ts";

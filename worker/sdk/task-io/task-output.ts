@@ -1,6 +1,11 @@
 /** Finds a task's sandbox and output from its record alone, on its agent or in the bucket. */
+
+import {
+  type OutputStream,
+  SKIPPED_HEADER,
+  sandboxPath,
+} from "../../protocol/files/task-output.ts";
 import type { TaskRecord } from "../../protocol/records/records.ts";
-import { type OutputStream, SKIPPED_HEADER, sandboxPath } from "../../protocol/task-output.ts";
 import { sleep } from "../clock.ts";
 import { SchedulerError } from "../error.ts";
 import type { CallOptions } from "../master-client.ts";

@@ -1,6 +1,6 @@
 /** How people see an agent. */
 
-import { GPU_FAILURES_ATTRIBUTE } from "../../protocol/gpu-attributes.ts";
+import { GPU_FAILURES_ATTRIBUTE } from "../../protocol/agents/gpu-attributes.ts";
 import { agentLabel, shortId } from "../../protocol/ids.ts";
 import { agentStateWord, DISK_PRESSURE_ATTRIBUTE } from "../../protocol/records/agent-state.ts";
 import type { Counts, ListedAgent } from "../../protocol/records/lists.ts";

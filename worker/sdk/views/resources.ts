@@ -1,13 +1,13 @@
 /** How people see GPUs: those of an agent, and those that a task asks for. */
 
+import { GPU_MEMORY_ATTRIBUTE, GPU_MODEL_ATTRIBUTE } from "../../protocol/agents/gpu-attributes.ts";
 import type { CommonFields } from "../../protocol/common-fields.ts";
-import { GPU_MEMORY_ATTRIBUTE, GPU_MODEL_ATTRIBUTE } from "../../protocol/gpu-attributes.ts";
 import {
   LAUNCHER_DEFAULT_MEM,
   RUN_DEFAULTS,
   type RunSettings,
   type RunTask,
-} from "../../protocol/runs.ts";
+} from "../../protocol/runs/runs.ts";
 import { formatAmount, formatAmounts } from "../../std/readable.ts";
 import { gpuMemoryText } from "../placement/gpus.ts";
 

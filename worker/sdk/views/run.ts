@@ -1,7 +1,7 @@
 /** How people see a detached run. */
 
-import { interactiveCommand } from "../../protocol/interactive-run.ts";
-import type { ListedRun, Run, RunState } from "../../protocol/runs.ts";
+import { interactiveCommand } from "../../protocol/runs/interactive-run.ts";
+import type { ListedRun, Run, RunState } from "../../protocol/runs/runs.ts";
 import { filterWord, stateCounts } from "./states.ts";
 import { applicable, type Next, type TableView } from "./view.ts";
 

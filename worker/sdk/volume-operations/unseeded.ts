@@ -4,7 +4,7 @@
  * first start of a service that was stopped before its upgrade.
  */
 
-import { SENT_RECORD } from "../../protocol/project-files.ts";
+import { SENT_RECORD } from "../../protocol/files/project-files.ts";
 import { sharedVolumesOf } from "../../protocol/services/run-spec.ts";
 import type { Volume } from "../../protocol/services/volumes.ts";
 import type { Context } from "../operation.ts";

@@ -3,7 +3,7 @@ import { jobOf } from "../../protocol/jobs/framework.ts";
 import { claimRef } from "../../protocol/records/claims.ts";
 import { concernsOf } from "../../protocol/records/event-filter.ts";
 import type { ClusterEvent } from "../../protocol/records/events.ts";
-import { runOf } from "../../protocol/run-tasks.ts";
+import { runOf } from "../../protocol/runs/run-tasks.ts";
 import { serviceOf } from "../../protocol/services/framework.ts";
 import {
   agentLink,

@@ -1,5 +1,5 @@
 /** One request to the control plane. The browser adds the session's cookie. */
-import { explainBlock } from "../../protocol/cloudflare-blocks.ts";
+import { explainBlock } from "../../protocol/cloudflare/cloudflare-blocks.ts";
 import { codeOfStatus, SchedulerError } from "../../sdk/error.ts";
 import { pathOf } from "../../sdk/paths.ts";
 

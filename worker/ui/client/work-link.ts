@@ -1,5 +1,5 @@
 /** The page of the work that a claim is for. */
-import { isBuiltIn } from "../../protocol/built-in-principal.ts";
+import { isBuiltIn } from "../../protocol/access/built-in-principal.ts";
 import type { ClaimRecord } from "../../protocol/records/claims.ts";
 import { frameworkLink, jobLink, runLink, serviceLink } from "./links.ts";
 

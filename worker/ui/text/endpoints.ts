@@ -1,9 +1,9 @@
 /** The addresses that a service's page shows. */
 
-import { PRIVATE_NETWORK } from "../../protocol/networks.ts";
 import type { Service } from "../../protocol/services/answers.ts";
 import type { Address, ServingInstance } from "../../protocol/services/endpoints.ts";
 import { portsOf } from "../../protocol/services/run-spec.ts";
+import { PRIVATE_NETWORK } from "../../protocol/tasks/networks.ts";
 
 export function isPrivate({ definition }: Service): boolean {
   return definition.networks.some(({ name }) => name === PRIVATE_NETWORK);

@@ -2,7 +2,7 @@
 import { jobOf } from "../../protocol/jobs/framework.ts";
 import type { ClusterEvent, EventPage, Quota } from "../../protocol/records/events.ts";
 import type { TaskRecord } from "../../protocol/records/records.ts";
-import { runOf } from "../../protocol/run-tasks.ts";
+import { runOf } from "../../protocol/runs/run-tasks.ts";
 import { serviceOf } from "../../protocol/services/framework.ts";
 import { formatAmounts, formatCount, formatNumber } from "../../std/readable.ts";
 

@@ -3,7 +3,7 @@
  * Text that it cannot read stays text, so that the cluster's refusal names the field.
  */
 
-import { RUN_DEFAULTS } from "../../protocol/runs.ts";
+import { RUN_DEFAULTS } from "../../protocol/runs/runs.ts";
 import { isObject } from "../../protocol/wire/descriptor.ts";
 import { parseBytes } from "../../std/bytes.ts";
 import { parseDurationMs } from "../../std/duration.ts";

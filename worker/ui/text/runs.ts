@@ -1,7 +1,7 @@
 /** Words and orders for runs, their instances and their tasks. */
 
-import { failuresFirst } from "../../protocol/run-text.ts";
-import type { LaunchedTask, ListedRun } from "../../protocol/runs.ts";
+import { failuresFirst } from "../../protocol/runs/run-text.ts";
+import type { LaunchedTask, ListedRun } from "../../protocol/runs/runs.ts";
 import { shownState } from "../../sdk/views/run.ts";
 import { type Mark, type ProgressPart, stateMark } from "../../sdk/views/states.ts";
 import { taskWord } from "../../sdk/views/task.ts";

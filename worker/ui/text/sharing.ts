@@ -3,7 +3,7 @@ import { jobOf } from "../../protocol/jobs/framework.ts";
 import type { PreemptionRecord } from "../../protocol/records/claims.ts";
 import type { ClusterEvent } from "../../protocol/records/events.ts";
 import type { TaskRecord, Time } from "../../protocol/records/records.ts";
-import { runOf } from "../../protocol/run-tasks.ts";
+import { runOf } from "../../protocol/runs/run-tasks.ts";
 import { serviceOf } from "../../protocol/services/framework.ts";
 
 /** The tasks of one workload that made room for one claim. */

@@ -1,6 +1,6 @@
 /** A task's story: its verdict, and where the time went. */
 
-import { builtInPrincipal, isBuiltIn } from "../../protocol/built-in-principal.ts";
+import { builtInPrincipal, isBuiltIn } from "../../protocol/access/built-in-principal.ts";
 import { JOBS_FRAMEWORK, jobOf } from "../../protocol/jobs/framework.ts";
 import { KNOWN } from "../../protocol/known-messages.ts";
 import type { ClaimTask } from "../../protocol/records/claims.ts";

@@ -1,14 +1,14 @@
-import { FEATURE_NAMES } from "../../../../worker/protocol/abilities.ts";
+import { FEATURE_NAMES } from "../../../../worker/protocol/agents/abilities.ts";
 import {
   GPU_MEMORY_ATTRIBUTE,
   GPU_MODEL_ATTRIBUTE,
   GPU_SHARE,
   GPU_SHARED_ATTRIBUTE,
-} from "../../../../worker/protocol/gpu-attributes.ts";
+} from "../../../../worker/protocol/agents/gpu-attributes.ts";
 import { agentLabel } from "../../../../worker/protocol/ids.ts";
-import { describeNetworks } from "../../../../worker/protocol/networks.ts";
 import type { ListedAgent } from "../../../../worker/protocol/records/lists.ts";
 import { isTerminal } from "../../../../worker/protocol/task-state.ts";
+import { describeNetworks } from "../../../../worker/protocol/tasks/networks.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { agentWord, attributesText } from "../../../../worker/sdk/views/agent.ts";
 import { gpusText } from "../../../../worker/sdk/views/resources.ts";

@@ -3,7 +3,7 @@
 import { shortId } from "../../../../worker/protocol/ids.ts";
 import { DRAIN_DEADLINE_SECONDS, DRAIN_SECONDS_MAX } from "../../../../worker/protocol/limits.ts";
 import { type ListedBudget, shortfallOf } from "../../../../worker/protocol/records/budgets.ts";
-import { batchWorkOf } from "../../../../worker/protocol/run-tasks.ts";
+import { batchWorkOf } from "../../../../worker/protocol/runs/run-tasks.ts";
 import type { DrainedService } from "../../../../worker/protocol/services/answers.ts";
 import { withDeadline } from "../../../../worker/protocol/services/drain-deadline.ts";
 import { serviceOf } from "../../../../worker/protocol/services/framework.ts";

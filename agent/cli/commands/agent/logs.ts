@@ -1,5 +1,5 @@
+import { AGENT_LOG_PATH } from "../../../../worker/protocol/files/task-output.ts";
 import { agentLabel } from "../../../../worker/protocol/ids.ts";
-import { AGENT_LOG_PATH } from "../../../../worker/protocol/task-output.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import type { AgentPlace } from "../../../../worker/sdk/task-io/agent-files.ts";

@@ -2,7 +2,7 @@ import {
   shortDigest,
   UPGRADE_TIMEOUT_MS,
   UPGRADE_TRIAL_MS,
-} from "../../../../worker/protocol/agent-upgrade.ts";
+} from "../../../../worker/protocol/agents/agent-upgrade.ts";
 import { agentLabel } from "../../../../worker/protocol/ids.ts";
 import type { UpgradeOutcome as Outcome } from "../../../../worker/sdk/agent-operations/rollout.ts";
 import { planUpgrade, UPGRADE_PARALLEL } from "../../../../worker/sdk/agent-operations/upgrade.ts";

@@ -1,7 +1,7 @@
 /** What the definitions in a backup file need besides the file: blobs and secrets. */
 
-import { STORED_FILE, STORED_IMAGE } from "../../../../worker/protocol/blobs.ts";
-import type { RunDefinition } from "../../../../worker/protocol/runs.ts";
+import { STORED_FILE, STORED_IMAGE } from "../../../../worker/protocol/files/blobs.ts";
+import type { RunDefinition } from "../../../../worker/protocol/runs/runs.ts";
 import {
   isResident,
   type RunSpec,

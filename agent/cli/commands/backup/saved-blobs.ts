@@ -9,7 +9,7 @@ import { dirname, join } from "node:path";
 import { pipeline, type Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { createGunzip } from "node:zlib";
-import { DIGEST } from "../../../../worker/protocol/blobs.ts";
+import { DIGEST } from "../../../../worker/protocol/files/blobs.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { OperationError } from "../../../../worker/sdk/operation.ts";
 import { Uploader } from "../../../publish/build/upload.ts";

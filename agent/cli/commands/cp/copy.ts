@@ -3,8 +3,6 @@
 import * as fs from "node:fs/promises";
 import { posix, resolve } from "node:path";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
-import { errnoOf } from "../../../containerizer/host/files.ts";
-import { LayerError } from "../../../containerizer/images/tar-members.ts";
 import {
   type ContainerPath,
   containerArchive,
@@ -13,6 +11,8 @@ import {
   statInContainer,
   unpackInContainer,
 } from "../../../publish/container-archive.ts";
+import { errnoOf } from "../../../system/files.ts";
+import { LayerError } from "../../../system/tar-members.ts";
 import { type CommandContext, fail, failUsage } from "../../toolkit/command.ts";
 import { localContext } from "../../toolkit/local-context.ts";
 import { serviceNamed, taskLabel, workloadNamesOf } from "../../toolkit/lookup/task-aliases.ts";

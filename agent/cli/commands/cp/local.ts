@@ -3,15 +3,15 @@
 import { createReadStream } from "node:fs";
 import * as fs from "node:fs/promises";
 import { join } from "node:path";
+import { uncompressed, unpackArchive } from "../../../host/volumes/volume-archive.ts";
 import {
   BLOCK_BYTES,
   BlockReader,
   type Header,
   padded,
   writeMember,
-} from "../../../containerizer/images/tar-blocks.ts";
-import { contentOf, expanded, nextMember } from "../../../containerizer/images/tar-members.ts";
-import { uncompressed, unpackArchive } from "../../../host/volume-archive.ts";
+} from "../../../system/tar-blocks.ts";
+import { contentOf, expanded, nextMember } from "../../../system/tar-members.ts";
 import { fail } from "../../toolkit/command.ts";
 
 const END = Buffer.alloc(2 * BLOCK_BYTES);

@@ -1,8 +1,8 @@
 /** `rimrock demo tasks`: runs 20 tasks on a cluster, then shows and checks the results. */
 
-import { commandExitCode } from "../../../../worker/protocol/exit-code.ts";
 import { shortId } from "../../../../worker/protocol/ids.ts";
 import { isTerminal } from "../../../../worker/protocol/task-state.ts";
+import { commandExitCode } from "../../../../worker/protocol/tasks/exit-code.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { Operator } from "../../../../worker/sdk/operator.ts";
 import { longLived } from "../../../../worker/sdk/scheduler/long-lived.ts";

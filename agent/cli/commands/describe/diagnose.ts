@@ -1,9 +1,9 @@
 /** The output of `rimrock why NAME`: whether an object is healthy, why not, and what to do next. */
 
-import type { UnreachableAttempt } from "../../../../worker/protocol/batch.ts";
 import { shortId } from "../../../../worker/protocol/ids.ts";
 import { reasonText } from "../../../../worker/protocol/records/status-text.ts";
-import type { Run } from "../../../../worker/protocol/runs.ts";
+import type { UnreachableAttempt } from "../../../../worker/protocol/runs/batch.ts";
+import type { Run } from "../../../../worker/protocol/runs/runs.ts";
 import { actionText } from "../../../../worker/protocol/services/action-text.ts";
 import type { ListedService, Service } from "../../../../worker/protocol/services/answers.ts";
 import { serviceOf } from "../../../../worker/protocol/services/framework.ts";

@@ -4,7 +4,7 @@
  */
 import * as fs from "node:fs";
 import { join } from "node:path";
-import { fileNameBytes } from "../../../../worker/protocol/file-name.ts";
+import { fileNameBytes } from "../../../../worker/protocol/files/file-name.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import type { AgentPlace } from "../../../../worker/sdk/task-io/agent-files.ts";

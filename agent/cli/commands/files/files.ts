@@ -1,5 +1,5 @@
 import { posix } from "node:path";
-import { kindOf, modeText } from "../../../../worker/protocol/file-mode.ts";
+import { kindOf, modeText } from "../../../../worker/protocol/files/file-mode.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";

@@ -1,6 +1,6 @@
 /** `rimrock fleet`: machines that start when work waits, and stop when they are idle. */
 
-import type { ListedFleet } from "../../../../worker/protocol/fleets.ts";
+import type { ListedFleet } from "../../../../worker/protocol/fleets/fleets.ts";
 import { FLEET_PROBLEMS } from "../../../../worker/protocol/records/fleet-problems.ts";
 import { formatAmounts } from "../../../../worker/std/readable.ts";
 import { confirmOrFail, printDone, yesFlag } from "../../toolkit/change.ts";

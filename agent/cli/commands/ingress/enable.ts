@@ -1,8 +1,8 @@
 /** `rimrock ingress enable`. It changes nothing until the control plane has accepted the plan. */
 
-import { INGRESS_SERVICE } from "../../../../worker/protocol/router.ts";
-import { SECRET_BYTES } from "../../../../worker/protocol/secrets.ts";
+import { INGRESS_SERVICE } from "../../../../worker/protocol/agents/router.ts";
 import { HOSTNAME } from "../../../../worker/protocol/services/hosts.ts";
+import { SECRET_BYTES } from "../../../../worker/protocol/tasks/secrets.ts";
 import { CADDY_IMAGE } from "../../../../worker/sdk/ingress/caddy.ts";
 import { planTunnel } from "../../../../worker/sdk/ingress/plan-tunnel.ts";
 import {

@@ -1,6 +1,6 @@
 /** `rimrock ingress`: Caddy or a Cloudflare Tunnel in front of the agents' routers. */
 
-import { INGRESS_SERVICE } from "../../../../worker/protocol/router.ts";
+import { INGRESS_SERVICE } from "../../../../worker/protocol/agents/router.ts";
 import { CADDY_IMAGE } from "../../../../worker/sdk/ingress/caddy.ts";
 import { readMachines } from "../../../../worker/sdk/ingress/machines.ts";
 import { planIngressRemoval } from "../../../../worker/sdk/ingress/plan-tunnel.ts";

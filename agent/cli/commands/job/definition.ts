@@ -1,5 +1,6 @@
 /** The flags that describe a job. What they leave out gets the cluster's defaults. */
 
+import { artifactOf } from "../../../../worker/protocol/files/task-files.ts";
 import {
   type JobDefinition,
   missedPolicies,
@@ -7,7 +8,6 @@ import {
   parentRules,
   scheduleOf,
 } from "../../../../worker/protocol/jobs/job.ts";
-import { artifactOf } from "../../../../worker/protocol/task-files.ts";
 import { type LocalContent, readFileFlags } from "../../../publish/files/local-files.ts";
 import {
   type CommandContext,

@@ -3,7 +3,7 @@ import {
   jobRunStates,
   type ListedJob,
 } from "../../../../worker/protocol/jobs/answers.ts";
-import { hostText } from "../../../../worker/protocol/run-text.ts";
+import { hostText } from "../../../../worker/protocol/runs/run-text.ts";
 import { allPages } from "../../../../worker/sdk/pages.ts";
 import { jobStateFilter, jobStateViews, jobTable } from "../../../../worker/sdk/views/job.ts";
 import { statesHelp, stateWord } from "../../../../worker/sdk/views/states.ts";

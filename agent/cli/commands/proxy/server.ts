@@ -10,7 +10,7 @@ import { pipeline } from "node:stream/promises";
 import { REQUEST_BYTES } from "../../../../worker/protocol/limits.ts";
 import type { RequestMaker } from "../../../../worker/sdk/transport.ts";
 import { endToEnd } from "../../../dev/front-door/head.ts";
-import { pageHost } from "../../../host/page-host.ts";
+import { pageHost } from "../../../host/http/page-host.ts";
 import { isLoopbackHost } from "../../toolkit/connection/cluster-url.ts";
 import { errorText } from "../../toolkit/terminal/error-line.ts";
 import { type OwnAddress, rewriterFor } from "./addresses.ts";

@@ -1,6 +1,6 @@
 /** `rimrock run --forward`: ports for the run's task, and local ports that lead to them. */
 
-import type { RunDefinition } from "../../../../worker/protocol/runs.ts";
+import type { RunDefinition } from "../../../../worker/protocol/runs/runs.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { type CommandContext, failUsage } from "../../toolkit/command.ts";
 import { forwardPorts, parsePort } from "../../toolkit/tasks/forward-ports.ts";

@@ -4,7 +4,7 @@ import {
   GANG_MEMBERS_MAX,
   GANG_PER_AGENT_MAX,
   type RunSettings,
-} from "../../../../worker/protocol/runs.ts";
+} from "../../../../worker/protocol/runs/runs.ts";
 import { formatNumber } from "../../../../worker/std/readable.ts";
 import { type Flags, type FlagValues, failUsage } from "../../toolkit/command.ts";
 import type { queueFlags } from "./queue-flags.ts";

@@ -2,8 +2,8 @@
  * Which offers a task of `rimrock run` can use, and a sentence about those that it cannot. Pure.
  */
 
-import { type Ability, lackOf } from "../../../../worker/protocol/abilities.ts";
-import { comparedText, hasValue } from "../../../../worker/protocol/attribute-text.ts";
+import { type Ability, lackOf } from "../../../../worker/protocol/agents/abilities.ts";
+import { comparedText, hasValue } from "../../../../worker/protocol/agents/attribute-text.ts";
 import { agentLabel } from "../../../../worker/protocol/ids.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { gpuAdmits, gpuMismatch } from "../../../../worker/sdk/placement/gpus.ts";

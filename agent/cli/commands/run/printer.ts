@@ -3,11 +3,11 @@
  * lines.
  */
 
-import { hasValue } from "../../../../worker/protocol/attribute-text.ts";
-import { commandExitCode, explainsExit } from "../../../../worker/protocol/exit-code.ts";
+import { hasValue } from "../../../../worker/protocol/agents/attribute-text.ts";
 import { shortId } from "../../../../worker/protocol/ids.ts";
 import { statusText } from "../../../../worker/protocol/records/status-text.ts";
 import { isTerminal } from "../../../../worker/protocol/task-state.ts";
+import { commandExitCode, explainsExit } from "../../../../worker/protocol/tasks/exit-code.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { unavailableText } from "../../../../worker/sdk/placement/failure-text.ts";

@@ -11,13 +11,13 @@ import {
   RUN_RETRIES_MAX,
   type RunSettings,
   type Warning,
-} from "../../../../worker/protocol/runs.ts";
+} from "../../../../worker/protocol/runs/runs.ts";
 import type { Network } from "../../../../worker/protocol/services/task-fields.ts";
 import {
   TASK_SIGNALS,
   taskSignalOf,
   WARNING_SECONDS,
-} from "../../../../worker/protocol/signals.ts";
+} from "../../../../worker/protocol/tasks/signals.ts";
 import { formatBytes, formatNumber } from "../../../../worker/std/readable.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import { decodeText, readTextFile } from "../../../options/text-files.ts";

@@ -1,6 +1,6 @@
 /** `rimrock run` through the cluster's queue: submits a run, and stays attached to it. */
 
-import type { ListedRun, Run, RunDefinition } from "../../../../worker/protocol/runs.ts";
+import type { ListedRun, Run, RunDefinition } from "../../../../worker/protocol/runs/runs.ts";
 import type { CommandContext } from "../../toolkit/command.ts";
 import { EXIT_INTERRUPTED } from "../../toolkit/exit-code.ts";
 import { errorText } from "../../toolkit/terminal/error-line.ts";

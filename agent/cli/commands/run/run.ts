@@ -4,14 +4,14 @@ import {
   containerAbilities,
   lackOf,
   limitsLacking,
-} from "../../../../worker/protocol/abilities.ts";
+} from "../../../../worker/protocol/agents/abilities.ts";
 import { KNOWN } from "../../../../worker/protocol/known-messages.ts";
 import {
   LAUNCHER_DEFAULT_MEM,
   RUN_DEFAULTS,
   type RunSettings,
   type RunTask,
-} from "../../../../worker/protocol/runs.ts";
+} from "../../../../worker/protocol/runs/runs.ts";
 import { AGENT_LIMITS_LABEL } from "../../../../worker/protocol/task-checks.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { gpuConstraints } from "../../../../worker/sdk/placement/gpus.ts";

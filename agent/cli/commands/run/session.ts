@@ -1,8 +1,8 @@
-/** `rimrock run -i` and `-t`. See protocol/interactive-run.ts for how they work. */
+/** `rimrock run -i` and `-t`. See protocol/runs/interactive-run.ts for how they work. */
 
 import { randomUUID } from "node:crypto";
-import { holderOf, LEASE } from "../../../../worker/protocol/interactive-run.ts";
-import type { RunDefinition } from "../../../../worker/protocol/runs.ts";
+import { holderOf, LEASE } from "../../../../worker/protocol/runs/interactive-run.ts";
+import type { RunDefinition } from "../../../../worker/protocol/runs/runs.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { commandInfo, nameOf } from "../../../../worker/sdk/run-task.ts";
 import { dataPart } from "../../../../worker/sdk/task-io/process-input.ts";

@@ -8,8 +8,8 @@
  * 3. The framework is torn down when all instances have ended and `output` has drained them.
  */
 import { setMaxListeners } from "node:events";
+import type { OutputStream } from "../../../../worker/protocol/files/task-output.ts";
 import { REQUEST_BYTES } from "../../../../worker/protocol/limits.ts";
-import type { OutputStream } from "../../../../worker/protocol/task-output.ts";
 import { isFinal } from "../../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";

@@ -2,7 +2,7 @@
 
 import { mkdirSync } from "node:fs";
 import { posix } from "node:path";
-import type { LaunchedTask, Run } from "../../../../worker/protocol/runs.ts";
+import type { LaunchedTask, Run } from "../../../../worker/protocol/runs/runs.ts";
 import { formatCount } from "../../../../worker/std/readable.ts";
 import { type CommandContext, defineCommand, failUsage, orFail } from "../../toolkit/command.ts";
 import { sandboxOf } from "../../toolkit/tasks/task-place.ts";

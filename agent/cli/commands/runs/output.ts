@@ -1,8 +1,12 @@
 /** Prints the merged output of a run's instances. */
 
-import { explainsExit } from "../../../../worker/protocol/exit-code.ts";
-import type { LaunchedTask, ListedRun, RunInstance } from "../../../../worker/protocol/runs.ts";
+import type {
+  LaunchedTask,
+  ListedRun,
+  RunInstance,
+} from "../../../../worker/protocol/runs/runs.ts";
 import { isFinal } from "../../../../worker/protocol/task-state.ts";
+import { explainsExit } from "../../../../worker/protocol/tasks/exit-code.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { type CommandContext, CommandExit } from "../../toolkit/command.ts";
 import { type LogChoice, showLogs } from "../../toolkit/tasks/task-logs.ts";

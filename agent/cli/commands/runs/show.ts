@@ -4,8 +4,8 @@ import {
   failuresFirst,
   hostText,
   settingsText,
-} from "../../../../worker/protocol/run-text.ts";
-import type { Run } from "../../../../worker/protocol/runs.ts";
+} from "../../../../worker/protocol/runs/run-text.ts";
+import type { Run } from "../../../../worker/protocol/runs/runs.ts";
 import { nameOf, tasksOf } from "../../../../worker/sdk/run-task.ts";
 import { adviseRun, sizeFacts } from "../../../../worker/sdk/size-advice.ts";
 import { runRequestText } from "../../../../worker/sdk/views/resources.ts";

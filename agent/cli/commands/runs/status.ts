@@ -1,12 +1,12 @@
 /** What the commands share: creating and finding a run, polling it, and its state in words. */
 
-import { decidingTasks } from "../../../../worker/protocol/run-text.ts";
+import { decidingTasks } from "../../../../worker/protocol/runs/run-text.ts";
 import type {
   LaunchedTask,
   ListedRun,
   Run,
   RunDefinition,
-} from "../../../../worker/protocol/runs.ts";
+} from "../../../../worker/protocol/runs/runs.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { sleep } from "../../../../worker/sdk/clock.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";

@@ -3,8 +3,8 @@
 import { isIP } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import type { ServiceEndpoints } from "../../../../worker/protocol/services/endpoints.ts";
-import { Semaphore } from "../../../containerizer/host/waiting.ts";
-import { readTrust } from "../../../host/trusted-proxies.ts";
+import { readTrust } from "../../../host/http/trusted-proxies.ts";
+import { Semaphore } from "../../../system/waiting.ts";
 import {
   type CommandContext,
   defineCommand,

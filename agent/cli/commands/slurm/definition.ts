@@ -2,7 +2,7 @@
 
 import { userInfo } from "node:os";
 import { resolve } from "node:path";
-import type { RunDefinition } from "../../../../worker/protocol/runs.ts";
+import type { RunDefinition } from "../../../../worker/protocol/runs/runs.ts";
 import { fail } from "../../toolkit/command.ts";
 import type { Line } from "./arguments.ts";
 import { JOB_FOLDER } from "./environment.ts";

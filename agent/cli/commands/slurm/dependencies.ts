@@ -1,7 +1,7 @@
 /** `--dependency`: from the option to a run's dependencies, and back for display. */
 
 import { userInfo } from "node:os";
-import type { Dependency, ListedRun } from "../../../../worker/protocol/runs.ts";
+import type { Dependency, ListedRun } from "../../../../worker/protocol/runs/runs.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
 import type { Submission } from "./job-files.ts";
 import { findRuns, indexesOf, type Job, type JobId, nameOf, parseJobId, userOf } from "./jobs.ts";

@@ -10,7 +10,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { shellQuoted } from "../../../../worker/std/shell-words.ts";
-import { errnoOf, ignoreErrors } from "../../../containerizer/host/files.ts";
+import { errnoOf, ignoreErrors } from "../../../system/files.ts";
 import { fail } from "../../toolkit/command.ts";
 
 export const TOOL_NAMES = [

@@ -1,7 +1,7 @@
 /** `salloc`, and `srun` outside a job: commands whose input and output stay with their user. */
 
 import { basename, resolve } from "node:path";
-import { SLURM_JOB } from "../../../../worker/protocol/slurm-job.ts";
+import { SLURM_JOB } from "../../../../worker/protocol/agents/slurm-job.ts";
 import { commandInfo } from "../../../../worker/sdk/run-task.ts";
 import { shellQuoted } from "../../../../worker/std/shell-words.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";

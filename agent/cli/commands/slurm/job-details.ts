@@ -1,7 +1,7 @@
 /** What takes further requests to show about jobs: usage, expected starts and dependencies. */
 
 import type { TaskUse } from "../../../../worker/protocol/records/records.ts";
-import type { LaunchedTask } from "../../../../worker/protocol/runs.ts";
+import type { LaunchedTask } from "../../../../worker/protocol/runs/runs.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { CommandContext } from "../../toolkit/command.ts";
 import { knownFleets } from "../../toolkit/lookup/known-fleets.ts";

@@ -2,7 +2,7 @@
 
 import { resolve } from "node:path";
 import { KNOWN } from "../../../../worker/protocol/known-messages.ts";
-import { PRIORITY_MAX } from "../../../../worker/protocol/runs.ts";
+import { PRIORITY_MAX } from "../../../../worker/protocol/runs/runs.ts";
 import { type Field, fieldsOf, type Table } from "./columns.ts";
 import { type JobRow, totalUse } from "./job-details.ts";
 import { EXIT_NOT_STARTED } from "./job-scripts.ts";

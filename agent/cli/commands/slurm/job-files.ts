@@ -1,10 +1,10 @@
 /** The files that a job carries in its sandbox. */
 
 import { hostname, userInfo } from "node:os";
-import type { Dependency, RunFile } from "../../../../worker/protocol/runs.ts";
-import { GROUP_VARIABLE, SLURM_JOB } from "../../../../worker/protocol/slurm-job.ts";
+import { GROUP_VARIABLE, SLURM_JOB } from "../../../../worker/protocol/agents/slurm-job.ts";
+import type { Dependency, RunFile } from "../../../../worker/protocol/runs/runs.ts";
 import { shellQuoted } from "../../../../worker/std/shell-words.ts";
-import { readIfReadable } from "../../../containerizer/host/files.ts";
+import { readIfReadable } from "../../../system/files.ts";
 import type { Environment } from "../../toolkit/command.ts";
 import { appends, type Line } from "./arguments.ts";
 import { exportedVariables, JOB_FOLDER, SHELL_NAME } from "./environment.ts";

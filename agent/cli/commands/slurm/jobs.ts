@@ -9,8 +9,8 @@ import type {
   LaunchedTask,
   ListedRun,
   RunInstance,
-} from "../../../../worker/protocol/runs.ts";
-import { ignoreErrors } from "../../../containerizer/host/files.ts";
+} from "../../../../worker/protocol/runs/runs.ts";
+import { ignoreErrors } from "../../../system/files.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
 import { knownAgents } from "../../toolkit/lookup/known-agents.ts";
 import type { Line } from "./arguments.ts";

@@ -1,6 +1,6 @@
 /** What a job has that a run lacks. It is stored in the run's labels, as `slurm.NAME`. */
 
-import type { ListedRun } from "../../../../worker/protocol/runs.ts";
+import type { ListedRun } from "../../../../worker/protocol/runs/runs.ts";
 
 const PREFIX = "slurm.";
 /** The default partition, which has every agent. */

@@ -2,8 +2,8 @@
 
 import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
-import type { RunSettings } from "../../../../worker/protocol/runs.ts";
-import { errnoOf } from "../../../containerizer/host/files.ts";
+import type { RunSettings } from "../../../../worker/protocol/runs/runs.ts";
+import { errnoOf } from "../../../system/files.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
 import type { Line } from "./arguments.ts";
 import { ALL_PARTITION, HAS_FEATURE } from "./labels.ts";

@@ -1,7 +1,7 @@
 /** The machines of fleets as Slurm's powered-down nodes, which take jobs although they are off. */
 
 import { coversRole } from "../../../../worker/api/rights/acls.ts";
-import type { ListedFleet, ListedFleetMachine } from "../../../../worker/protocol/fleets.ts";
+import type { ListedFleet, ListedFleetMachine } from "../../../../worker/protocol/fleets/fleets.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import { type KnownAgent, knownAgents } from "../../toolkit/lookup/known-agents.ts";
 import { knownFleets } from "../../toolkit/lookup/known-fleets.ts";

@@ -1,6 +1,6 @@
 /** The verbs of `scontrol` that change nothing. */
 
-import { RUN_INSTANCES_MAX } from "../../../../worker/protocol/runs.ts";
+import { RUN_INSTANCES_MAX } from "../../../../worker/protocol/runs/runs.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
 import { type Line, VERSION } from "./arguments.ts";

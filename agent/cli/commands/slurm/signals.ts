@@ -4,7 +4,7 @@
  * carrier is a signal that stops a task.
  */
 
-import type { TaskSignal } from "../../../../worker/protocol/signals.ts";
+import type { TaskSignal } from "../../../../worker/protocol/tasks/signals.ts";
 import { fail } from "../../toolkit/command.ts";
 
 export const CARRIERS = {

@@ -6,7 +6,7 @@
 import { userInfo } from "node:os";
 import type { UsageGroup } from "../../../../worker/protocol/records/usage.ts";
 import { USAGE_PAGE_MAX } from "../../../../worker/protocol/records/usage-report.ts";
-import type { RunPerson } from "../../../../worker/protocol/runs.ts";
+import type { RunPerson } from "../../../../worker/protocol/runs/runs.ts";
 import type * as master from "../../../../worker/protocol/v1/master.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { printEntries } from "./accounts.ts";

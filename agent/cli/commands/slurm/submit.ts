@@ -3,8 +3,8 @@
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { buffer } from "node:stream/consumers";
-import type { RunDefinition } from "../../../../worker/protocol/runs.ts";
-import { errnoOf } from "../../../containerizer/host/files.ts";
+import type { RunDefinition } from "../../../../worker/protocol/runs/runs.ts";
+import { errnoOf } from "../../../system/files.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
 import { printable } from "../../toolkit/terminal/print.ts";
 import { createRun, exitCodeOf, pollRun } from "../runs/status.ts";

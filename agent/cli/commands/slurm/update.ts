@@ -1,6 +1,6 @@
 /** `scontrol hold`, `uhold`, `release` and `update`. */
 
-import type { ListedRun, RunUpdate } from "../../../../worker/protocol/runs.ts";
+import type { ListedRun, RunUpdate } from "../../../../worker/protocol/runs/runs.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { type CommandContext, CommandExit, EXIT_FAILED, fail } from "../../toolkit/command.ts";
 import { errorText } from "../../toolkit/terminal/error-line.ts";

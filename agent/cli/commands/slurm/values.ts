@@ -1,6 +1,6 @@
 /** Slurm's notations for counts, sizes, times, arrays and hosts. Bad input ends the command. */
 
-import { RUN_INSTANCES_MAX } from "../../../../worker/protocol/runs.ts";
+import { RUN_INSTANCES_MAX } from "../../../../worker/protocol/runs/runs.ts";
 import { fail } from "../../toolkit/command.ts";
 
 export function invalid(option: string, text: string, form: string): never {

@@ -9,7 +9,7 @@ import { ok } from "../../../../worker/std/result.ts";
 import { Secret } from "../../../../worker/std/secret.ts";
 import type { ClusterOptions } from "../../../dev/cluster.ts";
 import { adminTokenPath } from "../../../dev/root-secret.ts";
-import { writeWholeFile } from "../../../host/whole-file.ts";
+import { writeWholeFile } from "../../../system/whole-file.ts";
 import { checkedAcls, putAcls, readAcls } from "../../toolkit/access/acl-file.ts";
 import { importPasswords, readPasswords } from "../../toolkit/access/passwords.ts";
 import type { CommandContext, Environment } from "../../toolkit/command.ts";

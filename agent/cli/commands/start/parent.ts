@@ -1,7 +1,6 @@
 /** Notices that the program which started this one has ended, however it ended. */
 
 import { readFileSync } from "node:fs";
-import { errnoOf, ignoreErrors } from "../../../containerizer/host/files.ts";
 import { readProcess } from "../../../containerizer/supervisor/process-table.ts";
 import {
   askPs,
@@ -9,6 +8,7 @@ import {
   isAlive,
   type ProcessIdentity,
 } from "../../../dev/supervised-process.ts";
+import { errnoOf, ignoreErrors } from "../../../system/files.ts";
 
 const WATCH_MS = 200;
 

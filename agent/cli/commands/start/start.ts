@@ -2,13 +2,13 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { isWhollyOpen, type Realm } from "../../../../worker/api/realms.ts";
-import { shortId } from "../../../../worker/protocol/ids.ts";
-import { DEFAULT_ROUTER_PORT, routerOf } from "../../../../worker/protocol/router.ts";
+import { DEFAULT_ROUTER_PORT, routerOf } from "../../../../worker/protocol/agents/router.ts";
 import {
   STRICT_DEFAULTS,
   STRICT_HEAP_MB,
   STRICT_PATH,
-} from "../../../../worker/protocol/strict.ts";
+} from "../../../../worker/protocol/cloudflare/strict.ts";
+import { shortId } from "../../../../worker/protocol/ids.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import { formatCount } from "../../../../worker/std/readable.ts";

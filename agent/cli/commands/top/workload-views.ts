@@ -5,8 +5,8 @@
 
 import type { ListedJob } from "../../../../worker/protocol/jobs/answers.ts";
 import { JOBS_FRAMEWORK, taskNameOf } from "../../../../worker/protocol/jobs/framework.ts";
-import { messageText } from "../../../../worker/protocol/run-text.ts";
-import type { ListedRun } from "../../../../worker/protocol/runs.ts";
+import { messageText } from "../../../../worker/protocol/runs/run-text.ts";
+import type { ListedRun } from "../../../../worker/protocol/runs/runs.ts";
 import type { ListedService } from "../../../../worker/protocol/services/answers.ts";
 import { SERVICES_FRAMEWORK } from "../../../../worker/protocol/services/framework.ts";
 import { jobTable } from "../../../../worker/sdk/views/job.ts";

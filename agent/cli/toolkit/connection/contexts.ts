@@ -4,9 +4,9 @@ import { randomUUID } from "node:crypto";
 import { existsSync, rmSync } from "node:fs";
 import { dirname, isAbsolute, join } from "node:path";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
-import { errnoOf, makeDirectory } from "../../../containerizer/host/files.ts";
-import { writeWholeFile } from "../../../host/whole-file.ts";
 import { readTextFile } from "../../../options/text-files.ts";
+import { errnoOf, makeDirectory } from "../../../system/files.ts";
+import { writeWholeFile } from "../../../system/whole-file.ts";
 import { type Environment, fail, orFail } from "../command.ts";
 
 const CONTEXTS_FILE = "contexts.json";

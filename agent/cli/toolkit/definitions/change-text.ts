@@ -1,8 +1,8 @@
 /** How a definition's changes and files are printed. */
 
+import { shownName, splitFetch } from "../../../../worker/protocol/files/task-files.ts";
 import type { FieldChange, ServiceAction } from "../../../../worker/protocol/services/answers.ts";
 import type { Artifact } from "../../../../worker/protocol/services/task-fields.ts";
-import { shownName, splitFetch } from "../../../../worker/protocol/task-files.ts";
 import type { Terminal } from "../command.ts";
 import { lastOf } from "../lookup/names.ts";
 import { type Colour, paint, printable } from "../terminal/print.ts";

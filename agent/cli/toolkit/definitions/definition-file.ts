@@ -10,7 +10,6 @@ import {
 import { REQUEST_BYTES } from "../../../../worker/protocol/limits.ts";
 import { parseYaml } from "../../../../worker/sdk/definition-yaml.ts";
 import { ok, type Result } from "../../../../worker/std/result.ts";
-import { errnoOf } from "../../../containerizer/host/files.ts";
 import { decodeText, parseJsonFile } from "../../../options/text-files.ts";
 import type { PublishOptions } from "../../../publish/build/publish.ts";
 import {
@@ -19,6 +18,7 @@ import {
   resolveDefinitions,
   type WrittenDefinition,
 } from "../../../publish/definitions.ts";
+import { errnoOf } from "../../../system/files.ts";
 import { type CommandContext, type Flags, fail, type Keyboard } from "../command.ts";
 import { localContext } from "../local-context.ts";
 import { readAll } from "../terminal/hidden-input.ts";

@@ -5,8 +5,8 @@ import { dirname, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { Plugin } from "esbuild";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
-import { requireOptional } from "../../../host/optional-package.ts";
 import { decodeText } from "../../../options/text-files.ts";
+import { requireOptional } from "../../../system/optional-package.ts";
 
 /** The bundle is a cached script, which cannot use `import()`, so `boot.ts` passes its own. */
 declare const RIMROCK_IMPORT: ((url: string) => Promise<{ default?: unknown }>) | undefined;

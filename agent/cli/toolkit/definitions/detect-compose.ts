@@ -3,8 +3,8 @@
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { REQUEST_BYTES } from "../../../../worker/protocol/limits.ts";
-import { ignoreErrors } from "../../../containerizer/host/files.ts";
 import { decodeText } from "../../../options/text-files.ts";
+import { ignoreErrors } from "../../../system/files.ts";
 
 const NAMES = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
 /** No definition of ours has these keys at its top level. */

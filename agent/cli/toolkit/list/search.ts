@@ -1,6 +1,6 @@
 /** The master's searches as flags. Without them the lists use Mesos' calls, and work with Mesos. */
 
-import { isBuiltIn } from "../../../../worker/protocol/built-in-principal.ts";
+import { isBuiltIn } from "../../../../worker/protocol/access/built-in-principal.ts";
 import { idPrefix, shortId } from "../../../../worker/protocol/ids.ts";
 import type { Listed, ListField, ListKind } from "../../../../worker/protocol/records/lists.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";

@@ -1,6 +1,6 @@
 /** Lists a cluster's fleets, for commands that also work without them. */
 
-import type { ListedFleet } from "../../../../worker/protocol/fleets.ts";
+import type { ListedFleet } from "../../../../worker/protocol/fleets/fleets.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 

@@ -1,6 +1,6 @@
 /** Lists and looks up a cluster's frameworks. */
 
-import { isBuiltIn } from "../../../../worker/protocol/built-in-principal.ts";
+import { isBuiltIn } from "../../../../worker/protocol/access/built-in-principal.ts";
 import { idPrefix, shortId } from "../../../../worker/protocol/ids.ts";
 import type * as master from "../../../../worker/protocol/v1/master.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";

@@ -1,4 +1,4 @@
-import type { ListedRun } from "../../../../worker/protocol/runs.ts";
+import type { ListedRun } from "../../../../worker/protocol/runs/runs.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 
 /** By ID, name or number. A name goes first, because scripts name runs by their build numbers. */

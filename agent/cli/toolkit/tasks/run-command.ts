@@ -1,9 +1,9 @@
 /** Reads the flags that describe the task of a run or a job, such as its image and files. */
 
+import { GPU_SHARE } from "../../../../worker/protocol/agents/gpu-attributes.ts";
 import { GPU_MODEL_LENGTH } from "../../../../worker/protocol/claim-limits.ts";
 import type { CommonFields } from "../../../../worker/protocol/common-fields.ts";
-import { GPU_SHARE } from "../../../../worker/protocol/gpu-attributes.ts";
-import type { RunVolume } from "../../../../worker/protocol/runs.ts";
+import type { RunVolume } from "../../../../worker/protocol/runs/runs.ts";
 import { deviceKindProblem } from "../../../../worker/sdk/placement/gpus.ts";
 import { isTaskName, NAME_RULE } from "../../../../worker/sdk/run-task.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";

@@ -1,6 +1,6 @@
 /** The flags of `rimrock run` that refer to stored secrets. */
 
-import type { RunTask } from "../../../../worker/protocol/runs.ts";
+import type { RunTask } from "../../../../worker/protocol/runs/runs.ts";
 import { referenceTo, SECRET_VARIABLE } from "../../../../worker/sdk/run-task.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type { Flags, FlagValues } from "../command.ts";

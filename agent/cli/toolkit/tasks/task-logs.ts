@@ -1,8 +1,8 @@
 /** Prints the output of tasks, with their streams merged in the order of their times. */
 
+import type { OutputStream } from "../../../../worker/protocol/files/task-output.ts";
 import { shortId } from "../../../../worker/protocol/ids.ts";
 import type { TaskRecord } from "../../../../worker/protocol/records/records.ts";
-import type { OutputStream } from "../../../../worker/protocol/task-output.ts";
 import { isTerminal } from "../../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { pause } from "../../../../worker/sdk/back-off.ts";

@@ -1,7 +1,7 @@
 /** Finds a task and its sandbox, and prints its output. */
 
+import type { OutputStream } from "../../../../worker/protocol/files/task-output.ts";
 import { shortId } from "../../../../worker/protocol/ids.ts";
-import type { OutputStream } from "../../../../worker/protocol/task-output.ts";
 import { isTerminal } from "../../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";

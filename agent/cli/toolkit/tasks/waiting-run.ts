@@ -1,6 +1,6 @@
 /** A detached run has no task while it waits, so the commands for tasks ask about it here. */
 
-import type { Run } from "../../../../worker/protocol/runs.ts";
+import type { Run } from "../../../../worker/protocol/runs/runs.ts";
 import { sleep } from "../../../../worker/sdk/clock.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { type CommandContext, fail } from "../command.ts";

@@ -1,6 +1,6 @@
 /** Words an error for the terminal: the server's own message, or what failed and a next step. */
 
-import { printable } from "../../../../worker/protocol/file-name.ts";
+import { printable } from "../../../../worker/protocol/files/file-name.ts";
 import { KNOWN } from "../../../../worker/protocol/known-messages.ts";
 import {
   SchedulerError,

@@ -1,5 +1,5 @@
 import stringWidth from "string-width";
-import { printable } from "../../../../worker/protocol/file-name.ts";
+import { printable } from "../../../../worker/protocol/files/file-name.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import type { Columns, Next } from "../../../../worker/sdk/views/view.ts";
 import { formatSpan } from "../../../../worker/std/readable.ts";

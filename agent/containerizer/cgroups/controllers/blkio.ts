@@ -4,7 +4,7 @@ import type {
   CgroupInfoBlkioThrottlingStatistics,
 } from "../../../../worker/protocol/v1/mesos.ts";
 import { ok, type Result } from "../../../../worker/std/result.ts";
-import type { FileError } from "../../containerizer.ts";
+import type { FileError } from "../../../system/types.ts";
 import { type Controller, type ControllerVersion, readCgroupFile } from "../cgroup-file.ts";
 
 type Throttling = CgroupInfoBlkioThrottlingStatistics;

@@ -4,7 +4,7 @@
  */
 import { statSync } from "node:fs";
 import { ok, type Result } from "../../../../worker/std/result.ts";
-import type { FileError } from "../../containerizer.ts";
+import type { FileError } from "../../../system/types.ts";
 import { type Controller, writeCgroupFile } from "../cgroup-file.ts";
 
 export const devices: Controller = {

@@ -2,8 +2,9 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { ok, type Result } from "../../../../worker/std/result.ts";
-import type { ContainerId, FileError } from "../../containerizer.ts";
-import { readIfReadable } from "../../host/files.ts";
+import { readIfReadable } from "../../../system/files.ts";
+import type { FileError } from "../../../system/types.ts";
+import type { ContainerId } from "../../containerizer.ts";
 import {
   type CgroupVersion,
   type Controller,

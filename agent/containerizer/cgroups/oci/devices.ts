@@ -6,8 +6,8 @@ import type {
   HostDevice,
 } from "../../../../worker/protocol/docker/docker-defaults.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
+import { ignoreErrors } from "../../../system/files.ts";
 import type { LaunchError } from "../../containerizer.ts";
-import { ignoreErrors } from "../../host/files.ts";
 import { numbersOf } from "../controllers/devices.ts";
 import type { DeviceFile } from "../space/device-folder.ts";
 import type { OciDevice } from "./config.ts";

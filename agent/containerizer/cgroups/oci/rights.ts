@@ -4,7 +4,7 @@ import {
   capabilityNames,
   DEFAULT_CAPABILITIES,
   forbiddenDefault,
-} from "../../../../worker/protocol/isolation.ts";
+} from "../../../../worker/protocol/tasks/isolation.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type { CapabilityName, ContainerSpec, LaunchError } from "../../containerizer.ts";
 import { capabilityProblem, possibleCapabilities } from "../space/privileges.ts";

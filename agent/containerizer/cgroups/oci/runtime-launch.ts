@@ -8,10 +8,12 @@
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { capabilityNames } from "../../../../worker/protocol/isolation.ts";
+import { capabilityNames } from "../../../../worker/protocol/tasks/isolation.ts";
 import { defined } from "../../../../worker/std/assert.ts";
 import { isWithin } from "../../../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
+import { ignoreErrors, tryFile, writePrivate } from "../../../system/files.ts";
+import { deleteFile } from "../../../system/quick-delete.ts";
 import type {
   CapabilityName,
   ContainerizerOptions,
@@ -20,8 +22,6 @@ import type {
   ProcessLimit,
   RootFileSystem,
 } from "../../containerizer.ts";
-import { ignoreErrors, tryFile, writePrivate } from "../../host/files.ts";
-import { deleteFile } from "../../host/quick-delete.ts";
 import type { OciRuntime } from "../../images/spec.ts";
 import { processLimitsOf } from "../../supervisor/command-line.ts";
 import type { Confined, Setup } from "../../supervisor/isolation.ts";

@@ -7,6 +7,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { release } from "node:os";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
+import { errnoOf, readIfReadable, tryFile } from "../../../system/files.ts";
 import type {
   CapabilityName,
   ContainerId,
@@ -14,7 +15,6 @@ import type {
   ContainerSpec,
   LaunchError,
 } from "../../containerizer.ts";
-import { errnoOf, readIfReadable, tryFile } from "../../host/files.ts";
 import { findProgram } from "../../supervisor/host-tools.ts";
 import { compileProfile, type Filter } from "./compile.ts";
 import { encode } from "./instructions.ts";

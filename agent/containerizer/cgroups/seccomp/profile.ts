@@ -4,7 +4,7 @@
  * (engine/security/seccomp), runtime-spec's config-linux.md, libseccomp's seccomp.h.
  */
 
-import { capabilityNames } from "../../../../worker/protocol/isolation.ts";
+import { capabilityNames } from "../../../../worker/protocol/tasks/isolation.ts";
 import { repeatedKey } from "../../../../worker/std/repeated-key.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type { CapabilityName } from "../../containerizer.ts";

@@ -15,8 +15,8 @@ import {
   unlinkSync,
 } from "node:fs";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
-import type { Account } from "../../containerizer.ts";
-import { errnoOf, ignoreErrors } from "../../host/files.ts";
+import { errnoOf, ignoreErrors } from "../../../system/files.ts";
+import type { Account } from "../../../system/types.ts";
 
 const { O_RDONLY, O_NOFOLLOW, O_DIRECTORY, O_NONBLOCK, O_CREAT, O_EXCL } = constants;
 

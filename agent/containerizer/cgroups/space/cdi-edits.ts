@@ -7,7 +7,10 @@ import { chmodSync, chownSync, existsSync, renameSync, statSync, writeFileSync }
 import { join, resolve } from "node:path";
 import { isWithin } from "../../../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
-import type { Account, ContainerSpec, LaunchError, RootFileSystem } from "../../containerizer.ts";
+import { ignoreErrors, makeDirectory, tryFile } from "../../../system/files.ts";
+import { BARE_ENVIRONMENT } from "../../../system/programs.ts";
+import type { Account } from "../../../system/types.ts";
+import type { ContainerSpec, LaunchError, RootFileSystem } from "../../containerizer.ts";
 import { currentNumbers } from "../../devices/outdated.ts";
 import {
   type DeviceHook,
@@ -15,8 +18,6 @@ import {
   type DeviceNode,
   hasCdiGpus,
 } from "../../devices/spec.ts";
-import { ignoreErrors, makeDirectory, tryFile } from "../../host/files.ts";
-import { BARE_ENVIRONMENT } from "../../host/programs.ts";
 import { findProgram } from "../../supervisor/host-tools.ts";
 import type { Hook } from "../../supervisor/isolation.ts";
 import { rootOf } from "../../supervisor/root-change.ts";

@@ -6,8 +6,8 @@ import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { ok, type Result } from "../../../../worker/std/result.ts";
-import type { FileError } from "../../containerizer.ts";
-import { makeDirectory, tryFile } from "../../host/files.ts";
+import { makeDirectory, tryFile } from "../../../system/files.ts";
+import type { FileError } from "../../../system/types.ts";
 import type { Bind } from "./mount-table.ts";
 
 /** Every container has these, as in Mesos. Terminals come from /dev/pts. */

@@ -3,8 +3,8 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { dirname } from "node:path";
+import { ignoreErrors, unescapePath } from "../../../system/files.ts";
 import type { ContainerizerOptions } from "../../containerizer.ts";
-import { ignoreErrors, unescapePath } from "../../host/files.ts";
 import { type Isolator, isolatorNames, NEEDS_MOUNTS } from "../../isolators.ts";
 import { findProgram } from "../../supervisor/host-tools.ts";
 import type { CgroupVersion } from "../cgroup-file.ts";

@@ -4,11 +4,14 @@
  */
 import { closeSync, existsSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { capabilityNames, DEFAULT_CAPABILITIES } from "../../../../worker/protocol/isolation.ts";
+import {
+  capabilityNames,
+  DEFAULT_CAPABILITIES,
+} from "../../../../worker/protocol/tasks/isolation.ts";
 import { isWithin } from "../../../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
+import type { Account } from "../../../system/types.ts";
 import type {
-  Account,
   CapabilityName,
   ContainerId,
   ContainerSpec,

@@ -3,7 +3,7 @@
  * gets numbers, because old versions lack some names.
  */
 
-import { capabilityNames } from "../../../../worker/protocol/isolation.ts";
+import { capabilityNames } from "../../../../worker/protocol/tasks/isolation.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type { CapabilityName, CapabilitySets } from "../../containerizer.ts";
 

@@ -6,8 +6,8 @@ import { existsSync, mkdirSync, readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { isWithin } from "../../../../worker/std/paths.ts";
 import type { Result } from "../../../../worker/std/result.ts";
-import type { FileError } from "../../containerizer.ts";
-import { ignoreErrors, tryFile, unescapePath } from "../../host/files.ts";
+import { ignoreErrors, tryFile, unescapePath } from "../../../system/files.ts";
+import type { FileError } from "../../../system/types.ts";
 import { bind, type HostMount, line } from "./mount-table.ts";
 import { realPath } from "./volumes.ts";
 

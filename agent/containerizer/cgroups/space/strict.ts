@@ -1,6 +1,6 @@
 /**
  * The rules of strict isolation that need the machine: who a user is, and where a path leads. The
- * master has checked a task against `protocol/isolation.ts`, but not a nested container.
+ * master has checked a task against `protocol/tasks/isolation.ts`, but not a nested container.
  */
 import { realpathSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -15,11 +15,12 @@ import {
   NESTED_VOLUME_PROBLEM,
   PRIORITY_LIMITS,
   ROOT_PROBLEM,
-} from "../../../../worker/protocol/isolation.ts";
+} from "../../../../worker/protocol/tasks/isolation.ts";
 import { isWithin } from "../../../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
-import type { Account, ContainerSpec, LaunchError } from "../../containerizer.ts";
-import { errnoOf, ignoreErrors } from "../../host/files.ts";
+import { errnoOf, ignoreErrors } from "../../../system/files.ts";
+import type { Account } from "../../../system/types.ts";
+import type { ContainerSpec, LaunchError } from "../../containerizer.ts";
 import { STRICT_ISOLATORS } from "../../isolators.ts";
 import { isUnprivileged } from "../../supervisor/users.ts";
 import { type Found, findBeneath } from "./beneath.ts";

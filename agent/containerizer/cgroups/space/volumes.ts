@@ -7,8 +7,9 @@ import { lstatSync, readlinkSync, realpathSync, type Stats, statSync } from "nod
 import { dirname, join, resolve } from "node:path";
 import { isWithin } from "../../../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
+import { errnoOf, ignoreErrors } from "../../../system/files.ts";
+import type { Account } from "../../../system/types.ts";
 import type {
-  Account,
   AgentFolder,
   ContainerSpec,
   LaunchError,
@@ -16,7 +17,6 @@ import type {
   VolumeMount,
 } from "../../containerizer.ts";
 import { DOCKER_SANDBOX } from "../../docker/spec.ts";
-import { errnoOf, ignoreErrors } from "../../host/files.ts";
 import { type OwnFile, ownFileProblem, ownFilesIn } from "../../own-files.ts";
 import { type Found, findBeneath, namesOf } from "./beneath.ts";
 import type { Bind } from "./mount-table.ts";

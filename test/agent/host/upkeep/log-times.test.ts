@@ -15,7 +15,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { cutEndedLogs } from "../../../../agent/host/upkeep/log-rotation.ts";
 import { LogTimes } from "../../../../agent/host/upkeep/log-times.ts";
-import { OUTPUT_TIMES_BYTES, parseMarks } from "../../../../worker/protocol/output-times.ts";
+import { OUTPUT_TIMES_BYTES, parseMarks } from "../../../../worker/protocol/files/output-times.ts";
 
 function lab() {
   const sandbox = mkdtempSync(join(tmpdir(), "rimrock-times-"));

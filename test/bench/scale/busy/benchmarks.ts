@@ -3,7 +3,7 @@
  * on another core keeps every agent busy. The README of the benchmarks says what that leaves out.
  */
 import { workerSettings } from "../../../../agent/dev/control-plane.ts";
-import { STRICT_HEAP_MB } from "../../../../worker/protocol/strict.ts";
+import { STRICT_HEAP_MB } from "../../../../worker/protocol/cloudflare/strict.ts";
 import { BUDGET_BYTES } from "../../../../worker/runtime/memory.ts";
 import { endEverything, freePort, ROOT } from "../../../e2e/harness.ts";
 import { type Benchmark, type Measured, median } from "../../figure.ts";

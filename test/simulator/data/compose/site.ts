@@ -4,7 +4,7 @@ import { join, relative } from "node:path";
 import { VolumeTransfers } from "../../../../agent/api/volume-transfers.ts";
 import { withPreparedParts } from "../../../../agent/containerizer/images/volume-parts.ts";
 import { volumesOfTask } from "../../../../agent/core/volumes.ts";
-import { makeVolume, volumeMounts } from "../../../../agent/host/volumes.ts";
+import { makeVolume, volumeMounts } from "../../../../agent/host/volumes/volumes.ts";
 import { isWithin } from "../../../../worker/std/paths.ts";
 import { Host } from "../host.ts";
 import { Machines } from "../site.ts";

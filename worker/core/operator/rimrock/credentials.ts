@@ -9,8 +9,8 @@ import {
   passwordId,
 } from "../../../api/identity.ts";
 import type { CallError } from "../../../api/master-errors.ts";
+import { descendantsOf } from "../../../protocol/access/token-lineage.ts";
 import type * as rimrock from "../../../protocol/rimrock/operator.ts";
-import { descendantsOf } from "../../../protocol/token-lineage.ts";
 import { defined } from "../../../std/assert.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
 import { revokeCredential } from "../../access/credentials.ts";

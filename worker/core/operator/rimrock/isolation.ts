@@ -1,8 +1,8 @@
 /** The calls that show and set the cluster's isolation mode. */
 
 import type { CallError } from "../../../api/master-errors.ts";
-import { allowListProblem, ISOLATION_MODES } from "../../../protocol/isolation.ts";
 import type * as rimrock from "../../../protocol/rimrock/operator.ts";
+import { allowListProblem, ISOLATION_MODES } from "../../../protocol/tasks/isolation.ts";
 import { checkRole } from "../../../resources/roles.ts";
 import { defined } from "../../../std/assert.ts";
 import { err, ok, type Result } from "../../../std/result.ts";

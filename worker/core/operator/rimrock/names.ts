@@ -1,6 +1,6 @@
 /** Resolves what an operator typed: an id, a framework's name, a host name, or `S1`. */
 import type { CallError } from "../../../api/master-errors.ts";
-import { isBuiltIn } from "../../../protocol/built-in-principal.ts";
+import { isBuiltIn } from "../../../protocol/access/built-in-principal.ts";
 import type { AgentId, FrameworkId } from "../../../protocol/ids.ts";
 import type { Quantities } from "../../../resources/resource.ts";
 import { ancestorsOf, checkRole } from "../../../resources/roles.ts";

@@ -1,9 +1,9 @@
 /** Rimrock's own calls that read, apart from the two large ones: `why/` and `what-if/`. */
 
 import type { rimrockCalls } from "../../../api/master-calls.ts";
-import { shownTaskInfo } from "../../../protocol/confidential.ts";
 import type * as rimrock from "../../../protocol/rimrock/operator.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
+import { shownTaskInfo } from "../../../protocol/tasks/confidential.ts";
 import { renderForDocuments } from "../../../resources/render.ts";
 import { err, ok } from "../../../std/result.ts";
 import { policies } from "../../allocator/policies/index.ts";

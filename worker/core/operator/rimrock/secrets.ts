@@ -3,6 +3,7 @@
 import { principalProblem, rolesProblem } from "../../../api/identity.ts";
 import type { CallError } from "../../../api/master-errors.ts";
 import type * as rimrock from "../../../protocol/rimrock/operator.ts";
+import { isTerminal } from "../../../protocol/task-state.ts";
 import {
   OLD_VALUES_KEPT,
   SECRET_NAME,
@@ -10,8 +11,7 @@ import {
   SECRET_SET,
   SECRETS_PER_CLUSTER,
   splitVersion,
-} from "../../../protocol/secrets.ts";
-import { isTerminal } from "../../../protocol/task-state.ts";
+} from "../../../protocol/tasks/secrets.ts";
 import { quoted } from "../../../protocol/wire/decode-error.ts";
 import { defined } from "../../../std/assert.ts";
 import { err, ok, type Result } from "../../../std/result.ts";

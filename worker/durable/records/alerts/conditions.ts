@@ -5,7 +5,7 @@ import { frameworkRecord } from "../../../core/records/framework.ts";
 import { hookRecord } from "../../../core/records/hook.ts";
 import { needsWarning } from "../../../core/records/token.ts";
 import type { MasterState } from "../../../core/state/state.ts";
-import { warningText } from "../../../protocol/free-plan.ts";
+import { warningText } from "../../../protocol/cloudflare/free-plan.ts";
 import { DISK_FULL_TEXT, POLICY_MISSING } from "../../../protocol/records/alerts.ts";
 import type { EventBody } from "../../../protocol/records/events.ts";
 import { type ProblemName, sentenceOf } from "../../../protocol/records/problems.ts";

@@ -5,7 +5,7 @@ import { frameworkRecord, frameworkRef } from "../../../core/records/framework.t
 import { TurnView } from "../../../core/records/turn-view.ts";
 import type { FrameworkRow } from "../../../core/state/rows.ts";
 import type { MasterState } from "../../../core/state/state.ts";
-import { isBuiltIn } from "../../../protocol/built-in-principal.ts";
+import { isBuiltIn } from "../../../protocol/access/built-in-principal.ts";
 import { deadlineText, STARVED_MS, starvedText } from "../../../protocol/records/alerts.ts";
 import { sentenceOf } from "../../../protocol/records/problems.ts";
 import { type FrameworkRecord, timeOf } from "../../../protocol/records/records.ts";

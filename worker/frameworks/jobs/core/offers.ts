@@ -1,6 +1,6 @@
 /** Launches waiting runs by priority, then by due time. A preempted one thus keeps its place. */
 
-import { FLEET_BOOT_NOTICE } from "../../../protocol/fleets.ts";
+import { FLEET_BOOT_NOTICE } from "../../../protocol/fleets/fleets.ts";
 import type { OfferPool } from "../../../sdk/placement/offer-pool.ts";
 import type { Placement } from "../../../sdk/placement/placer.ts";
 import { defined } from "../../../std/assert.ts";

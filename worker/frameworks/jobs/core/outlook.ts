@@ -1,6 +1,6 @@
 /** What will become of a job's unreachable runs, and the alarm if that needs a person. */
 
-import type { UnreachableAttempt } from "../../../protocol/batch.ts";
+import type { UnreachableAttempt } from "../../../protocol/runs/batch.ts";
 import { actionAfter } from "../../core/attempts.ts";
 import { type Outlook, shownAbsence, waitEndMs } from "../../core/unreachable.ts";
 import { endAlarms, raise } from "./alarms.ts";

@@ -1,7 +1,6 @@
 /** The schema of a job's definition, and its defaults. */
 
 import * as v from "valibot";
-import { DEFAULT_BACKOFF } from "../../../protocol/batch.ts";
 import {
   type Job,
   missedPolicies,
@@ -11,6 +10,7 @@ import {
   scheduleOf,
 } from "../../../protocol/jobs/job.ts";
 import { QUOTED_LENGTH } from "../../../protocol/limits.ts";
+import { DEFAULT_BACKOFF } from "../../../protocol/runs/batch.ts";
 import { isObject } from "../../../protocol/wire/descriptor.ts";
 import { nearest } from "../../../std/nearest.ts";
 import { TASK_DEFAULTS, taskEntries } from "../../task/long-fields.ts";

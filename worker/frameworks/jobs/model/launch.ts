@@ -1,9 +1,9 @@
 /** From a job to its needs and its tasks. Ids and variables are those of Chronos. */
 
-import { GRACE_SECONDS } from "../../../protocol/batch.ts";
 import { parseTaskId, taskNameOf } from "../../../protocol/jobs/framework.ts";
 import type { Job, RunInput } from "../../../protocol/jobs/job.ts";
 import { ID_BYTES } from "../../../protocol/limits.ts";
+import { GRACE_SECONDS } from "../../../protocol/runs/batch.ts";
 import type { Port } from "../../../protocol/services/run-spec.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { gpuConstraints } from "../../../sdk/placement/gpus.ts";

@@ -1,6 +1,6 @@
 /** Which instances of two runs correspond: those with the same number, or the same Slurm index. */
 
-import { SLURM_ARRAY_LABEL } from "../../../protocol/runs.ts";
+import { SLURM_ARRAY_LABEL } from "../../../protocol/runs/runs.ts";
 import type { RunRow } from "./rows.ts";
 
 type Shape = Pick<RunRow, "instances" | "gang" | "labels">;

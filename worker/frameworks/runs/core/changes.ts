@@ -1,6 +1,6 @@
 /** Holding, releasing and changing a run that has not ended. */
 
-import type { RunDefinition, RunUpdate } from "../../../protocol/runs.ts";
+import type { RunDefinition, RunUpdate } from "../../../protocol/runs/runs.ts";
 import { utf8Length } from "../../../protocol/wire/utf8.ts";
 import { withoutUndefined } from "../../../std/plain-json.ts";
 import { err, ok } from "../../../std/result.ts";

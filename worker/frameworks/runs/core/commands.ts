@@ -1,8 +1,12 @@
 /** Creating, killing and retrying runs, and who may. */
 
 import type { Author, Identity } from "../../../api/identity.ts";
-import { interactiveCommand } from "../../../protocol/interactive-run.ts";
-import { RUN_DEFAULTS, type RunDefinition, SLURM_ARRAY_LABEL } from "../../../protocol/runs.ts";
+import { interactiveCommand } from "../../../protocol/runs/interactive-run.ts";
+import {
+  RUN_DEFAULTS,
+  type RunDefinition,
+  SLURM_ARRAY_LABEL,
+} from "../../../protocol/runs/runs.ts";
 import { utf8Length } from "../../../protocol/wire/utf8.ts";
 import { containerInfo, tasksOf } from "../../../sdk/run-task.ts";
 import { withoutUndefined } from "../../../std/plain-json.ts";

@@ -1,7 +1,7 @@
 /** Runs that wait for the end of others. A run can only name older ones, so no cycle forms. */
 
 import type { Identity } from "../../../api/identity.ts";
-import type { Dependency } from "../../../protocol/runs.ts";
+import type { Dependency } from "../../../protocol/runs/runs.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
 import { maySee } from "../../core/rights.ts";
 import type { RunRefusal } from "./kinds.ts";

@@ -1,6 +1,6 @@
 /** How runs stop, end and are forgotten. */
 
-import { FIRST_FAILURE } from "../../../protocol/run-text.ts";
+import { FIRST_FAILURE } from "../../../protocol/runs/run-text.ts";
 import { formatSpan } from "../../../std/readable.ts";
 import { tooManyFailures } from "../../core/attempts.ts";
 import type { Announcement } from "../../core/contract.ts";

@@ -1,6 +1,6 @@
 /** The few runs of a role that a step must read, however many wait behind them. */
 
-import { runClaimId } from "../../../protocol/run-tasks.ts";
+import { runClaimId } from "../../../protocol/runs/run-tasks.ts";
 import { defined } from "../../../std/assert.ts";
 import { groupBy } from "../../../std/groups.ts";
 import { CLAIM_AFTER_MS } from "../../core/claims.ts";

@@ -4,8 +4,8 @@
  * becomes unreachable ends nothing until `unreachable.ts` gives it up.
  */
 
-import { RETURN_WINDOW_MS } from "../../../protocol/batch.ts";
 import { KNOWN } from "../../../protocol/known-messages.ts";
+import { RETURN_WINDOW_MS } from "../../../protocol/runs/batch.ts";
 import { isAway } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { defined } from "../../../std/assert.ts";

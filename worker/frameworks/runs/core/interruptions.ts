@@ -1,6 +1,6 @@
 /** Signaling and requeueing the instances that are running. Whoever may kill a run may do both. */
 
-import { SIGNAL_MESSAGE, type TaskSignal } from "../../../protocol/signals.ts";
+import { SIGNAL_MESSAGE, type TaskSignal } from "../../../protocol/tasks/signals.ts";
 import { encodeUtf8 } from "../../../protocol/wire/utf8.ts";
 import { err, ok } from "../../../std/result.ts";
 import { audit } from "../../core/audit.ts";

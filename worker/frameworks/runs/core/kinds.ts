@@ -1,7 +1,7 @@
 /** What the core of runs takes and gives. */
 
-import type { RunDefinition, RunUpdate } from "../../../protocol/runs.ts";
-import type { TaskSignal } from "../../../protocol/signals.ts";
+import type { RunDefinition, RunUpdate } from "../../../protocol/runs/runs.ts";
+import type { TaskSignal } from "../../../protocol/tasks/signals.ts";
 import type { Result } from "../../../std/result.ts";
 import type { Turn } from "../../core/turn.ts";
 import type { RunRow } from "./rows.ts";

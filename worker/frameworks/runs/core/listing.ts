@@ -1,6 +1,6 @@
 /** A run's instances in the order of their numbers, wherever they are stored. */
 
-import type { InstanceFilter, InstanceState } from "../../../protocol/runs.ts";
+import type { InstanceFilter, InstanceState } from "../../../protocol/runs/runs.ts";
 import { defined } from "../../../std/assert.ts";
 import type { Outcome } from "./archive.ts";
 import { unstarted } from "./instances.ts";

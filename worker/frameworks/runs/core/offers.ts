@@ -1,8 +1,8 @@
 /** Launches waiting instances, in each role in the order of `turns.ts`. */
 
 import type { OfferTerms } from "../../../protocol/rimrock/sharing.ts";
-import { runClaimId } from "../../../protocol/run-tasks.ts";
-import type { RunDefinition } from "../../../protocol/runs.ts";
+import { runClaimId } from "../../../protocol/runs/run-tasks.ts";
+import type { RunDefinition } from "../../../protocol/runs/runs.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { decodeUtf8, utf8Length } from "../../../protocol/wire/utf8.ts";
 import type { OfferPool } from "../../../sdk/placement/offer-pool.ts";

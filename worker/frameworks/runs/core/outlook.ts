@@ -1,6 +1,6 @@
 /** What will become of a run's unreachable instances. */
 
-import type { UnreachableAttempt } from "../../../protocol/batch.ts";
+import type { UnreachableAttempt } from "../../../protocol/runs/batch.ts";
 import { type Action, actionAfter } from "../../core/attempts.ts";
 import { type Outlook, shownAbsence, waitEndMs } from "../../core/unreachable.ts";
 import { type Instance, type RunRow, waitSecondsOf } from "./rows.ts";

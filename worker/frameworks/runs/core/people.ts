@@ -1,6 +1,6 @@
 /** What each person's running instances use. It follows from the rows, so nothing is stored. */
 
-import { GPU_SHARE } from "../../../protocol/gpu-attributes.ts";
+import { GPU_SHARE } from "../../../protocol/agents/gpu-attributes.ts";
 import { type Needs, totalScalars } from "../../../sdk/placement/needs.ts";
 import type { Owned } from "../../core/rights.ts";
 import type { RunRow } from "./rows.ts";

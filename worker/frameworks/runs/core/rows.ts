@@ -2,15 +2,15 @@
 
 import { isTenant } from "../../../api/identity.ts";
 import type { Holder } from "../../../api/totals.ts";
-import { UNREACHABLE_SECONDS } from "../../../protocol/batch.ts";
-import { decidingTasks } from "../../../protocol/run-text.ts";
+import { UNREACHABLE_SECONDS } from "../../../protocol/runs/batch.ts";
+import { decidingTasks } from "../../../protocol/runs/run-text.ts";
 import {
   type Dependency,
   type InstanceState,
   type LaunchedTask,
   RUN_DEFAULTS,
   type RunSettings,
-} from "../../../protocol/runs.ts";
+} from "../../../protocol/runs/runs.ts";
 import { isFinal } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import type { FailedLaunch } from "../../../sdk/placement/failures.ts";

@@ -2,7 +2,7 @@
 
 import type { Identity } from "../../../api/identity.ts";
 import { QUOTED_LENGTH } from "../../../protocol/limits.ts";
-import { decidingTasks } from "../../../protocol/run-text.ts";
+import { decidingTasks } from "../../../protocol/runs/run-text.ts";
 import type {
   InstanceFilter,
   InstancePage,
@@ -13,7 +13,7 @@ import type {
   RunInstance,
   RunPage,
   RunState,
-} from "../../../protocol/runs.ts";
+} from "../../../protocol/runs/runs.ts";
 import { reachableHostOf } from "../../../sdk/placement/site.ts";
 import { cutText } from "../../../std/cut-text.ts";
 import { least } from "../../../std/least.ts";

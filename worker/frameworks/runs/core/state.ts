@@ -2,8 +2,8 @@
 
 import { principalOfBuiltIn } from "../../../api/built-ins.ts";
 import { type Holder, Holdings, type Usage } from "../../../api/totals.ts";
-import { runClaimId } from "../../../protocol/run-tasks.ts";
-import type { InstanceState, RunDefinition } from "../../../protocol/runs.ts";
+import { runClaimId } from "../../../protocol/runs/run-tasks.ts";
+import type { InstanceState, RunDefinition } from "../../../protocol/runs/runs.ts";
 import { defined } from "../../../std/assert.ts";
 import type { Row, Table } from "../../../std/table.ts";
 import { TimerQueue } from "../../../std/timer-queue.ts";

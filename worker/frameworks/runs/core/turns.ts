@@ -4,7 +4,7 @@
  * On backfill offers, a person's shortest run goes before the older ones.
  */
 
-import { runClaimId } from "../../../protocol/run-tasks.ts";
+import { runClaimId } from "../../../protocol/runs/run-tasks.ts";
 import { defined } from "../../../std/assert.ts";
 import { groupBy } from "../../../std/groups.ts";
 import type { Pending } from "../../core/pending.ts";

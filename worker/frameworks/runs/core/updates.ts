@@ -1,8 +1,8 @@
 /** Follows the tasks of runs. */
 
-import { decidingTasks } from "../../../protocol/run-text.ts";
-import type { InstanceState } from "../../../protocol/runs.ts";
-import { PREEMPTED_BY_OWNER } from "../../../protocol/spare.ts";
+import { PREEMPTED_BY_OWNER } from "../../../protocol/agents/spare.ts";
+import { decidingTasks } from "../../../protocol/runs/run-text.ts";
+import type { InstanceState } from "../../../protocol/runs/runs.ts";
 import { isFinal } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { least } from "../../../std/least.ts";

@@ -3,7 +3,7 @@
  * form a line, which stays sorted, so that a step reads a few runs of each line instead of all.
  */
 
-import { GRACE_SECONDS } from "../../../protocol/batch.ts";
+import { GRACE_SECONDS } from "../../../protocol/runs/batch.ts";
 import { groupBy } from "../../../std/groups.ts";
 import { shapeOf } from "../../core/pending.ts";
 import { personKey } from "./people.ts";

@@ -1,6 +1,6 @@
 /** Chooses the agent for new volumes, as for `volume restore --agent auto`. */
 
-import { lackOf, limitsLacking } from "../../../protocol/abilities.ts";
+import { lackOf, limitsLacking } from "../../../protocol/agents/abilities.ts";
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
 import { isResident, withInstances } from "../../../protocol/services/run-spec.ts";
 import type { Volume } from "../../../protocol/services/volumes.ts";

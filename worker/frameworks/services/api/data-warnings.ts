@@ -1,6 +1,6 @@
 /** What a plan says about the data and backups that a change would hide or delete. */
 
-import { IMAGE_VOLUMES } from "../../../protocol/project-files.ts";
+import { IMAGE_VOLUMES } from "../../../protocol/files/project-files.ts";
 import { instancesOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import { isWithin } from "../../../std/paths.ts";
 import { formatCount } from "../../../std/readable.ts";

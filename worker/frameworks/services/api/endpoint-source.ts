@@ -5,9 +5,9 @@ import {
   PEER_KEY,
   type PrivateEntry,
 } from "../../../protocol/link/endpoint-log.ts";
-import { isOnPrivateNetwork } from "../../../protocol/networks.ts";
-import { openPortsIn } from "../../../protocol/segments.ts";
 import { instancesOf, portsOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
+import { isOnPrivateNetwork } from "../../../protocol/tasks/networks.ts";
+import { openPortsIn } from "../../../protocol/tasks/segments.ts";
 import type { EndpointSource } from "../../built-in.ts";
 import { bindPorts } from "../../task/ports.ts";
 import { isDone, isRunning } from "../core/rows/instance-facts.ts";

@@ -1,6 +1,6 @@
 /** Finds the mounts that a plan starts empty, and the renames that would give them earlier data. */
 
-import { IMAGE_VOLUMES } from "../../../protocol/project-files.ts";
+import { IMAGE_VOLUMES } from "../../../protocol/files/project-files.ts";
 import { DATABASE_FILE_NAME } from "../../../protocol/services/databases.ts";
 import { instancesOf, type RunSpec, sharedVolumesOf } from "../../../protocol/services/run-spec.ts";
 import {

@@ -17,8 +17,8 @@ import {
   TALLY_LENGTH,
   TRAFFIC_PATH,
 } from "../../../protocol/link/traffic.ts";
-import { isOnPrivateNetwork, MEMBER_NAME, projectOf } from "../../../protocol/networks.ts";
-import { SEGMENT_NAME, SEGMENTS_MAX } from "../../../protocol/segments.ts";
+import { isOnPrivateNetwork, MEMBER_NAME, projectOf } from "../../../protocol/tasks/networks.ts";
+import { SEGMENT_NAME, SEGMENTS_MAX } from "../../../protocol/tasks/segments.ts";
 import { mayChange } from "../../core/rights.ts";
 import { bodyOf, type Paths, refuse } from "../../route.ts";
 import { awaitsSuccessor } from "../core/facts/offline-mode.ts";

@@ -8,7 +8,7 @@ import {
   ROUTER_ATTRIBUTE,
   type RouterInfo,
   routerOf,
-} from "../../../protocol/router.ts";
+} from "../../../protocol/agents/router.ts";
 import {
   dnsLabelOf,
   dnsNameOf,

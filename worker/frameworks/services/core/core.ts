@@ -3,10 +3,10 @@
  * `converge` moves each dirty service towards its target.
  */
 
+import { VOLUME_SYNC } from "../../../protocol/agents/volume-sync.ts";
 import { PREEMPTION_NOTICE } from "../../../protocol/claim-limits.ts";
 import { ROLES_PER_FRAMEWORK } from "../../../protocol/limits.ts";
-import { SECRET_SET } from "../../../protocol/secrets.ts";
-import { VOLUME_SYNC } from "../../../protocol/volume-sync.ts";
+import { SECRET_SET } from "../../../protocol/tasks/secrets.ts";
 import { ANY_ROLE } from "../../../resources/roles.ts";
 import { unreachable } from "../../../std/assert.ts";
 import { type OtherEvent, scheduler } from "../../core/scheduler.ts";

@@ -1,6 +1,6 @@
 /** What the services framework stores. Every row is plain JSON. */
 
-import type { ExecRight } from "../../../protocol/exec-rights.ts";
+import type { ExecRight } from "../../../protocol/access/exec-rights.ts";
 import type { Peer, PeerReport } from "../../../protocol/link/peers.ts";
 import type {
   Gauge,

@@ -2,9 +2,9 @@
 
 import type { Identity } from "../../../api/identity.ts";
 import { shortId } from "../../../protocol/ids.ts";
-import { isOnPrivateNetwork } from "../../../protocol/networks.ts";
 import type { Address, InstanceHost } from "../../../protocol/services/endpoints.ts";
 import { isPod, type Port, tasksOf } from "../../../protocol/services/run-spec.ts";
+import { isOnPrivateNetwork } from "../../../protocol/tasks/networks.ts";
 import { reachableHostOf } from "../../../sdk/placement/site.ts";
 import { defined } from "../../../std/assert.ts";
 import type { Row, Table } from "../../../std/table.ts";

@@ -1,6 +1,6 @@
 /** The tables of the services framework, and what is derived from them. */
 
-import { builtInPrincipal } from "../../../protocol/built-in-principal.ts";
+import { builtInPrincipal } from "../../../protocol/access/built-in-principal.ts";
 import type { VolumeBackup } from "../../../protocol/services/backups.ts";
 import { dnsLabelOf } from "../../../protocol/services/endpoints.ts";
 import { sharedVolumesOf } from "../../../protocol/services/run-spec.ts";

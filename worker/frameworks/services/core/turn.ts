@@ -1,6 +1,6 @@
 /** One step of the services framework, and its ways of reporting. */
 
-import type { FleetsNotice } from "../../../protocol/fleets.ts";
+import type { FleetsNotice } from "../../../protocol/fleets/fleets.ts";
 import type { Announcement } from "../../core/contract.ts";
 import type { Owned } from "../../core/rights.ts";
 import type { Turn as CoreTurn } from "../../core/turn.ts";

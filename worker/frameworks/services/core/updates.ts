@@ -1,6 +1,6 @@
 /** Status updates. Handling one twice changes nothing. */
 
-import { isGpuFailure } from "../../../protocol/gpu-attributes.ts";
+import { isGpuFailure } from "../../../protocol/agents/gpu-attributes.ts";
 import { isAway, isTerminal } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { neverRan } from "../../../sdk/never-ran.ts";

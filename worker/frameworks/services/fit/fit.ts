@@ -1,7 +1,6 @@
 /** Checks whether services fit in place of their instances, and whether an update would stall. */
 
 import { serviceClaimId } from "../../../protocol/claim-limits.ts";
-import { projectOf } from "../../../protocol/networks.ts";
 import type { Amounts } from "../../../protocol/records/records.ts";
 import type { Misfit } from "../../../protocol/services/answers.ts";
 import {
@@ -14,6 +13,7 @@ import {
   sharedVolumesOf,
   withInstances,
 } from "../../../protocol/services/run-spec.ts";
+import { projectOf } from "../../../protocol/tasks/networks.ts";
 import { mayUse, topRole } from "../../../resources/roles.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
 import type { Needs } from "../../../sdk/placement/needs.ts";

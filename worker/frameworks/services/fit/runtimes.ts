@@ -1,6 +1,6 @@
 /** Finds the agents that would run a service without the Docker defaults that it asks for. */
 
-import { INSTALL_RUNTIME } from "../../../protocol/abilities.ts";
+import { INSTALL_RUNTIME } from "../../../protocol/agents/abilities.ts";
 import { isPod, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import type { Needs } from "../../../sdk/placement/needs.ts";
 import type { FitCheck } from "../../fit/fit.ts";

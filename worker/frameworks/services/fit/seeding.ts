@@ -1,7 +1,7 @@
 /** Finds the project folders whose agent would treat their data as earlier releases did. */
 
+import { splitFetch } from "../../../protocol/files/task-files.ts";
 import { isPod, type RunSpec, sharedVolumesOf } from "../../../protocol/services/run-spec.ts";
-import { splitFetch } from "../../../protocol/task-files.ts";
 import { decodeBase64 } from "../../../protocol/wire/base64.ts";
 import type { FitCheck } from "../../fit/fit.ts";
 import { findShared } from "../core/facts/shared-volumes.ts";

@@ -1,8 +1,8 @@
 /** What the option `confidential` hides in a definition. */
 
-import { HIDDEN, hiddenParameter } from "../../../protocol/confidential.ts";
 import type { App } from "../../../protocol/services/app.ts";
 import { isPod, type RunSpec } from "../../../protocol/services/run-spec.ts";
+import { HIDDEN, hiddenParameter } from "../../../protocol/tasks/confidential.ts";
 import { withoutUndefined } from "../../../std/plain-json.ts";
 import type { Problems } from "../../task/refusal.ts";
 import { hasCustomExecutor } from "./pool.ts";

@@ -1,6 +1,5 @@
 /** The defaults of apps and pods that depend on other fields, on the tree, or on the dialect. */
 
-import { isOnPrivateNetwork } from "../../../protocol/networks.ts";
 import type {
   RimrockOptions,
   UnreachableStrategy,
@@ -8,6 +7,7 @@ import type {
 } from "../../../protocol/services/policies.ts";
 import { instancesOf, portsOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import type { Labels, Network } from "../../../protocol/services/task-fields.ts";
+import { isOnPrivateNetwork } from "../../../protocol/tasks/networks.ts";
 import { RESERVING_ROLE } from "../../../std/first-line.ts";
 import { withoutUndefined } from "../../../std/plain-json.ts";
 import { TASK_DEFAULTS } from "../../task/long-fields.ts";

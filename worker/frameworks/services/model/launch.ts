@@ -1,7 +1,6 @@
 /** From an accepted definition and its placement to the operation that launches an instance. */
 
 import { serviceClaimId } from "../../../protocol/claim-limits.ts";
-import type { Confinable } from "../../../protocol/isolation.ts";
 import type { App } from "../../../protocol/services/app.ts";
 import type { Pod, PodContainer } from "../../../protocol/services/pod.ts";
 import {
@@ -13,6 +12,7 @@ import {
 } from "../../../protocol/services/run-spec.ts";
 import { withSecretVersions } from "../../../protocol/services/secret-uses.ts";
 import type { TaskFields } from "../../../protocol/services/task-fields.ts";
+import type { Confinable } from "../../../protocol/tasks/isolation.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { withoutUndefined } from "../../../std/plain-json.ts";
 import { shellCommand } from "../../../std/shell-words.ts";

@@ -1,7 +1,10 @@
 /** What one instance of a service asks of an agent. */
 
-import { type Ability, containerAbilities, uriAbilities } from "../../../protocol/abilities.ts";
-import { networkAbilities } from "../../../protocol/networks.ts";
+import {
+  type Ability,
+  containerAbilities,
+  uriAbilities,
+} from "../../../protocol/agents/abilities.ts";
 import { ATTACHED_LABEL } from "../../../protocol/services/one-off.ts";
 import {
   acceptedRolesOf,
@@ -14,6 +17,7 @@ import {
   sharedVolumesOf,
   tasksOf,
 } from "../../../protocol/services/run-spec.ts";
+import { networkAbilities } from "../../../protocol/tasks/networks.ts";
 import { gpuConstraints } from "../../../sdk/placement/gpus.ts";
 import type { Needs, PartNeeds } from "../../../sdk/placement/needs.ts";
 import { placementConstraints } from "../../task/constraints.ts";

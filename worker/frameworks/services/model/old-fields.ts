@@ -3,7 +3,6 @@
  * answer back with one of them changed: the form that differs from the stored app wins.
  */
 
-import { BRIDGE_NETWORK } from "../../../protocol/networks.ts";
 import type { App } from "../../../protocol/services/app.ts";
 import type {
   Artifact,
@@ -11,6 +10,7 @@ import type {
   Network,
   PortDefinition,
 } from "../../../protocol/services/task-fields.ts";
+import { BRIDGE_NETWORK } from "../../../protocol/tasks/networks.ts";
 import { isSameJson, withoutUndefined } from "../../../std/plain-json.ts";
 import type { Result } from "../../../std/result.ts";
 import {

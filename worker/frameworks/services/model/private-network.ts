@@ -1,9 +1,9 @@
 /** `rimrock.aliases` and `rimrock.publish`, and the rules for services on the private network. */
 
 import * as v from "valibot";
-import { isOnPrivateNetwork, PRIVATE_NETWORK } from "../../../protocol/networks.ts";
 import { type PortRoute, portKeyOf } from "../../../protocol/services/endpoints.ts";
 import { portsOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
+import { isOnPrivateNetwork, PRIVATE_NETWORK } from "../../../protocol/tasks/networks.ts";
 import type { Problems } from "../../task/refusal.ts";
 import { fields, listOf, oneOf, textThat, whole } from "../../task/schema.ts";
 import { routesOf } from "./hosts.ts";

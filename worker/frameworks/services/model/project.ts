@@ -3,8 +3,8 @@
  * Without WireGuard, they run on one agent.
  */
 
-import { isOnPrivateNetwork, PRIVATE_NETWORK } from "../../../protocol/networks.ts";
 import { type RunSpec, sharedVolumesOf } from "../../../protocol/services/run-spec.ts";
+import { isOnPrivateNetwork, PRIVATE_NETWORK } from "../../../protocol/tasks/networks.ts";
 import type { Problems } from "../../task/refusal.ts";
 import { hasCustomExecutor } from "./pool.ts";
 

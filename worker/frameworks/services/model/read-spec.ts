@@ -1,5 +1,6 @@
 /** From what people send to what is stored. The rules and the service ports come afterwards. */
 
+import { artifactOf } from "../../../protocol/files/task-files.ts";
 import type { App } from "../../../protocol/services/app.ts";
 import type { HealthCheck } from "../../../protocol/services/checks.ts";
 import type { Pod, PodEndpoint } from "../../../protocol/services/pod.ts";
@@ -9,7 +10,6 @@ import type {
   PortDefinition,
   PortMapping,
 } from "../../../protocol/services/task-fields.ts";
-import { artifactOf } from "../../../protocol/task-files.ts";
 import { withoutUndefined } from "../../../std/plain-json.ts";
 import { ok, type Result } from "../../../std/result.ts";
 import { fileProblems, fileSizeProblems } from "../../task/files.ts";

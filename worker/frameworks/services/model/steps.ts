@@ -1,6 +1,5 @@
 /** The definitions of steps: services that run once to completion, such as migrations. */
 
-import { withoutAliases } from "../../../protocol/segments.ts";
 import type { App } from "../../../protocol/services/app.ts";
 import {
   instancesOf,
@@ -8,6 +7,7 @@ import {
   isResident,
   type RunSpec,
 } from "../../../protocol/services/run-spec.ts";
+import { withoutAliases } from "../../../protocol/tasks/segments.ts";
 import { withoutUndefined } from "../../../std/plain-json.ts";
 import type { Problems } from "../../task/refusal.ts";
 import { ID_LENGTH } from "./shared-schema.ts";

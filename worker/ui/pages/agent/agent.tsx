@@ -2,8 +2,8 @@
 
 import "./agent.css";
 import { Server } from "lucide";
+import { AGENT_LOG_PATH } from "../../../protocol/files/task-output.ts";
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
-import { AGENT_LOG_PATH } from "../../../protocol/task-output.ts";
 import { sameMachine } from "../../../sdk/maintenance.ts";
 import { agentWord, shownState } from "../../../sdk/views/agent.ts";
 import { formatNumber } from "../../../std/readable.ts";

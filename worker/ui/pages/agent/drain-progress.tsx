@@ -1,7 +1,7 @@
 /** A drain under way: a list that empties, and the time left. */
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
 import type { DrainRecord, TaskRecord } from "../../../protocol/records/records.ts";
-import { batchWorkOf } from "../../../protocol/run-tasks.ts";
+import { batchWorkOf } from "../../../protocol/runs/run-tasks.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import { stuckDrainAdvice } from "../../../sdk/views/agent.ts";
 import { search } from "../../client/api.ts";

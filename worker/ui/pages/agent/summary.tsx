@@ -1,9 +1,9 @@
 /** The first view of an agent. */
 
-import { FEATURE_NAMES } from "../../../protocol/abilities.ts";
-import { GPU_SHARE } from "../../../protocol/gpu-attributes.ts";
-import { describeNetworks } from "../../../protocol/networks.ts";
+import { FEATURE_NAMES } from "../../../protocol/agents/abilities.ts";
+import { GPU_SHARE } from "../../../protocol/agents/gpu-attributes.ts";
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
+import { describeNetworks } from "../../../protocol/tasks/networks.ts";
 import { gpusText } from "../../../sdk/views/resources.ts";
 import { stateWord } from "../../../sdk/views/states.ts";
 import { pageLink } from "../../client/links.ts";

@@ -1,7 +1,7 @@
 /** Shows whether an agent needs the control plane's version, and gives it that version. */
 
 import { useRef, useState } from "hono/jsx/dom";
-import { shortDigest } from "../../../protocol/agent-upgrade.ts";
+import { shortDigest } from "../../../protocol/agents/agent-upgrade.ts";
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
 import type { UpgradeOutcome } from "../../../sdk/agent-operations/rollout.ts";
 import { planUpgrade, type UpgradePlan } from "../../../sdk/agent-operations/upgrade.ts";

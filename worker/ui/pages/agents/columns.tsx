@@ -1,6 +1,6 @@
 /** The columns of the table of agents, and the keys of its rows. */
 
-import { GPU_SHARE } from "../../../protocol/gpu-attributes.ts";
+import { GPU_SHARE } from "../../../protocol/agents/gpu-attributes.ts";
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
 import { agentWord, shownState } from "../../../sdk/views/agent.ts";
 import { gpusText } from "../../../sdk/views/resources.ts";

@@ -1,8 +1,8 @@
 /** The URLs that services are reached at, and where their certificates come from. */
 
 import { Globe } from "lucide";
+import { INGRESS_SERVICE } from "../../../protocol/agents/router.ts";
 import { FAULT_ATTRIBUTE, faultOf } from "../../../protocol/records/machine-faults.ts";
-import { INGRESS_SERVICE } from "../../../protocol/router.ts";
 import { SERVICES_FRAMEWORK } from "../../../protocol/services/framework.ts";
 import { hasBuiltIn } from "../../../sdk/attention/built-in.ts";
 import { SchedulerError } from "../../../sdk/error.ts";

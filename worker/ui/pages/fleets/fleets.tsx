@@ -1,7 +1,7 @@
 /** The fleets, and why each of their machines is on or off. */
 
 import { Power } from "lucide";
-import type { ListedFleet, ListedFleetMachine } from "../../../protocol/fleets.ts";
+import type { ListedFleet, ListedFleetMachine } from "../../../protocol/fleets/fleets.ts";
 import { sentenceOf } from "../../../protocol/records/problems.ts";
 import { attributesText } from "../../../sdk/views/agent.ts";
 import { type Mark, stateCounts } from "../../../sdk/views/states.ts";

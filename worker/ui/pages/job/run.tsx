@@ -3,7 +3,7 @@
 import { type Child, useRef } from "hono/jsx/dom";
 import type { JobAttempt, JobRun, ShownJob } from "../../../protocol/jobs/answers.ts";
 import { JOBS_FRAMEWORK } from "../../../protocol/jobs/framework.ts";
-import { hostText } from "../../../protocol/run-text.ts";
+import { hostText } from "../../../protocol/runs/run-text.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
 import { runMarks } from "../../../sdk/views/job.ts";
 import { shellLine } from "../../../std/shell-words.ts";

@@ -1,8 +1,8 @@
 /** What can be done to a run. Each change asks first. */
 
-import { interactiveCommand } from "../../../protocol/interactive-run.ts";
-import { retryText } from "../../../protocol/run-text.ts";
-import type { Run } from "../../../protocol/runs.ts";
+import { interactiveCommand } from "../../../protocol/runs/interactive-run.ts";
+import { retryText } from "../../../protocol/runs/run-text.ts";
+import type { Run } from "../../../protocol/runs/runs.ts";
 import { stateCounts } from "../../../sdk/views/states.ts";
 import { send } from "../../client/api.ts";
 import { NEW_RUN, runLink } from "../../client/links.ts";

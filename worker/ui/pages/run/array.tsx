@@ -1,6 +1,6 @@
 /** An array's progress, and its instances a page at a time. */
 
-import type { InstanceFilter, Run, RunInstance } from "../../../protocol/runs.ts";
+import type { InstanceFilter, Run, RunInstance } from "../../../protocol/runs/runs.ts";
 import { formatCount, formatNumber } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
 import { agentLink } from "../../client/links.ts";

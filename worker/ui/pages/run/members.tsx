@@ -1,7 +1,7 @@
 /** A gang's members. The one that ended the gang comes first. */
 
 import { useState } from "hono/jsx/dom";
-import type { LaunchedTask, Run } from "../../../protocol/runs.ts";
+import type { LaunchedTask, Run } from "../../../protocol/runs/runs.ts";
 import { formatCount, formatNumber } from "../../../std/readable.ts";
 import { agentLink } from "../../client/links.ts";
 import { Section } from "../../parts/page.tsx";

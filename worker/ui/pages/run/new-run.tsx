@@ -1,7 +1,7 @@
 /** Run something: a form beside its JSON, and where it would start. */
 import "./run.css";
 import { useEffect, useRef, useState } from "hono/jsx/dom";
-import type { RunFit } from "../../../protocol/runs.ts";
+import type { RunFit } from "../../../protocol/runs/runs.ts";
 import { send } from "../../client/api.ts";
 import { agentLink, runLink } from "../../client/links.ts";
 import { navigate } from "../../client/location.ts";

@@ -1,7 +1,7 @@
 /** The log of one instance or member. The parameters `instance` and `task` choose it. */
 import { type Child, useRef } from "hono/jsx/dom";
-import { hostText } from "../../../protocol/run-text.ts";
-import type { LaunchedTask, Run, RunInstance } from "../../../protocol/runs.ts";
+import { hostText } from "../../../protocol/runs/run-text.ts";
+import type { LaunchedTask, Run, RunInstance } from "../../../protocol/runs/runs.ts";
 import { get } from "../../client/api.ts";
 import { agentLink, taskLink } from "../../client/links.ts";
 import { linkWith, useParameters } from "../../client/location.ts";

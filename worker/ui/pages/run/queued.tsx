@@ -1,7 +1,7 @@
 /** A pending run's place in the queue, why it waits, and what it waits for. */
 import type { ClaimTask, ListedClaim } from "../../../protocol/records/claims.ts";
-import { RUNS_FRAMEWORK, runClaimId } from "../../../protocol/run-tasks.ts";
-import type { Run } from "../../../protocol/runs.ts";
+import { RUNS_FRAMEWORK, runClaimId } from "../../../protocol/runs/run-tasks.ts";
+import type { Run } from "../../../protocol/runs/runs.ts";
 import { formatAmounts, formatNumber } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
 import { agentLink, taskLink, teamLink } from "../../client/links.ts";

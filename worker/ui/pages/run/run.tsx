@@ -3,8 +3,8 @@
 import { runRequestText } from "../../../sdk/views/resources.ts";
 import "./run.css";
 import { useEffect, useState } from "hono/jsx/dom";
-import { commandText, messageText, settingsText } from "../../../protocol/run-text.ts";
-import type { Run, RunDefinition } from "../../../protocol/runs.ts";
+import { commandText, messageText, settingsText } from "../../../protocol/runs/run-text.ts";
+import type { Run, RunDefinition } from "../../../protocol/runs/runs.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
 import { tasksOf } from "../../../sdk/run-task.ts";
 import { adviseRun } from "../../../sdk/size-advice.ts";

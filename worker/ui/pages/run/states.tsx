@@ -1,6 +1,6 @@
 /** The states of a run and of its tasks. */
 
-import type { LaunchedTask, ListedRun } from "../../../protocol/runs.ts";
+import type { LaunchedTask, ListedRun } from "../../../protocol/runs/runs.ts";
 import { shownState } from "../../../sdk/views/run.ts";
 import { State } from "../../parts/state.tsx";
 import { outcomeOf } from "../../text/runs.ts";

@@ -1,8 +1,8 @@
 /** The runs that wait, run or have ended lately. */
 
 import { Play } from "lucide";
-import { messageText } from "../../../protocol/run-text.ts";
-import type { ListedRun, QueuedRun } from "../../../protocol/runs.ts";
+import { messageText } from "../../../protocol/runs/run-text.ts";
+import type { ListedRun, QueuedRun } from "../../../protocol/runs/runs.ts";
 import { asEntered } from "../../../sdk/paths.ts";
 import { runTable, shownState } from "../../../sdk/views/run.ts";
 import { firstLine } from "../../../std/first-line.ts";

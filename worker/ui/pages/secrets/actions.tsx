@@ -2,7 +2,7 @@
 import "./secrets.css";
 import { useState } from "hono/jsx/dom";
 import type { SecretInfo, SecretUsers } from "../../../protocol/rimrock/operator.ts";
-import { SECRET_BYTES, SECRET_NAME, SECRET_NAME_RULE } from "../../../protocol/secrets.ts";
+import { SECRET_BYTES, SECRET_NAME, SECRET_NAME_RULE } from "../../../protocol/tasks/secrets.ts";
 import { backupPasswordText, backupsEncryptedWith } from "../../../sdk/backup-password.ts";
 import { formatBytes } from "../../../std/readable.ts";
 import { get, send } from "../../client/api.ts";

@@ -1,7 +1,7 @@
 /** A service's last failure, with its restart count and the last lines of that launch. */
 
+import { IMAGE_NOTES } from "../../../protocol/files/task-output.ts";
 import type { Failure, Service } from "../../../protocol/services/answers.ts";
-import { IMAGE_NOTES } from "../../../protocol/task-output.ts";
 import { type LastOutput, lastOutput, type OutputLine } from "../../../sdk/service-failure.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { taskLink } from "../../client/links.ts";

@@ -2,7 +2,7 @@
 import "./task.css";
 import { jobOf } from "../../../protocol/jobs/framework.ts";
 import type { TaskRecord } from "../../../protocol/records/records.ts";
-import { runOf } from "../../../protocol/run-tasks.ts";
+import { runOf } from "../../../protocol/runs/run-tasks.ts";
 import { serviceOf } from "../../../protocol/services/framework.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import { stemOf } from "../../../sdk/attention/concerns.ts";

@@ -1,5 +1,5 @@
 /** What the runs of each person in a team and its subteams use. */
-import type { RunPeople, RunPerson } from "../../../protocol/runs.ts";
+import type { RunPeople, RunPerson } from "../../../protocol/runs/runs.ts";
 import { teamAmounts, teamAmountsText } from "../../../sdk/views/team.ts";
 import { formatCount, formatNumber } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";

@@ -1,8 +1,8 @@
 /** The work that waits for resources, and why. `?claim=` opens one entry. */
 import { ListOrdered } from "lucide";
 import { claimRef, type ListedClaim } from "../../../protocol/records/claims.ts";
-import { runClaimId } from "../../../protocol/run-tasks.ts";
-import type { QueuedRun, RunQueue } from "../../../protocol/runs.ts";
+import { runClaimId } from "../../../protocol/runs/run-tasks.ts";
+import type { QueuedRun, RunQueue } from "../../../protocol/runs/runs.ts";
 import { firstLine } from "../../../std/first-line.ts";
 import { formatCount, formatNumber } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";

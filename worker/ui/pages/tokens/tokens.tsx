@@ -2,8 +2,8 @@
 
 import { useState } from "hono/jsx/dom";
 import { KeyRound } from "lucide";
+import { descendantsOf } from "../../../protocol/access/token-lineage.ts";
 import type * as rimrock from "../../../protocol/rimrock/operator.ts";
-import { descendantsOf } from "../../../protocol/token-lineage.ts";
 import { createTeamToken } from "../../../sdk/team-token.ts";
 import { DURATION_FORM, parseDurationMs } from "../../../std/duration.ts";
 import { formatCount } from "../../../std/readable.ts";

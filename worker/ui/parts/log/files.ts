@@ -1,7 +1,7 @@
 /** Files on agents as logs and as downloads. */
 
+import { outputStreams } from "../../../protocol/files/task-output.ts";
 import type { TaskRecord } from "../../../protocol/records/records.ts";
-import { outputStreams } from "../../../protocol/task-output.ts";
 import type { AgentPlace } from "../../../sdk/task-io/agent-files.ts";
 import { type DatedBytes, mergeByTime, withLinePrefix } from "../../../sdk/task-io/log-times.ts";
 import { readLog, type TimeRange } from "../../../sdk/task-io/read-log.ts";

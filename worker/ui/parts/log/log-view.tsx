@@ -1,7 +1,7 @@
 /** A log that follows its end, and stays put once the reader scrolls up. */
 import "./log.css";
 import { type Child, memo, useLayoutEffect, useMemo, useRef, useState } from "hono/jsx/dom";
-import { IMAGE_NOTES } from "../../../protocol/task-output.ts";
+import { IMAGE_NOTES } from "../../../protocol/files/task-output.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
 import { byTime } from "../../../sdk/task-io/log-times.ts";
 import type { TimeRange } from "../../../sdk/task-io/read-log.ts";

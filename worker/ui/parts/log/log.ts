@@ -4,7 +4,7 @@
  * A dated log is in the order of its times. Text is only ever added to, or cut at its beginning: a
  * failure never empties the view.
  */
-import type { OutputMark } from "../../../protocol/output-times.ts";
+import type { OutputMark } from "../../../protocol/files/output-times.ts";
 import { pause } from "../../../sdk/back-off.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
 import type { AgentPlace } from "../../../sdk/task-io/agent-files.ts";

@@ -4,9 +4,9 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { err, ok, type Result } from "../../../../../worker/std/result.ts";
-import { errnoOf, readIfReadable } from "../../../../containerizer/host/files.ts";
-import { busyPorts } from "../../../../host/busy-ports.ts";
-import { writeWholeFile } from "../../../../host/whole-file.ts";
+import { busyPorts } from "../../../../host/launch/busy-ports.ts";
+import { errnoOf, readIfReadable } from "../../../../system/files.ts";
+import { writeWholeFile } from "../../../../system/whole-file.ts";
 
 const RELOAD_TIMEOUT_MS = 30_000;
 /** HAProxy's master ignores the signal while it is still reloading. */

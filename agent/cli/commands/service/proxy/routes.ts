@@ -24,7 +24,7 @@ import {
   routeText,
 } from "../../../../../worker/protocol/services/hosts.ts";
 import { cutText } from "../../../../../worker/std/cut-text.ts";
-import type { Trust } from "../../../../host/trusted-proxies.ts";
+import type { Trust } from "../../../../host/http/trusted-proxies.ts";
 
 const PLAIN_ID = /^\/[a-z\d][a-z\d./-]{0,200}$/;
 

@@ -2,7 +2,7 @@
 
 import { spawn } from "node:child_process";
 import type { Writable } from "node:stream";
-import { ignoreErrors } from "../../../../containerizer/host/files.ts";
+import { ignoreErrors } from "../../../../system/files.ts";
 
 /** Each line replaces the list. The input ends when this process does. */
 const GUARD = `trap '' TERM INT HUP QUIT; while read -r line; do all=$line; done; kill -9 $all`;

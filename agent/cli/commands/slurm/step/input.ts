@@ -5,7 +5,7 @@ import { createReadStream, fstatSync, openSync, readFileSync, readSync, statSync
 import { Socket } from "node:net";
 import type { Readable } from "node:stream";
 import { isatty } from "node:tty";
-import { errnoOf } from "../../../../containerizer/host/files.ts";
+import { errnoOf } from "../../../../system/files.ts";
 import { fail } from "../../../toolkit/command.ts";
 import { say } from "./output.ts";
 

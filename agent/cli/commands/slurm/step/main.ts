@@ -1,4 +1,4 @@
-/** The program behind `srun` in a job. Agents carry it as a bundle (`host/gang-launcher.ts`). */
+/** The program behind `srun` in a job. Agents carry its bundle (`host/launch/gang-launcher.ts`). */
 
 import { runStep } from "./step.ts";
 

@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
-import { errnoOf } from "../../../../containerizer/host/files.ts";
+import { errnoOf } from "../../../../system/files.ts";
 import { fail } from "../../../toolkit/command.ts";
 import { appends, type Line } from "../arguments.ts";
 import { stepVariables } from "../environment.ts";

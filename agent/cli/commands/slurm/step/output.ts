@@ -2,7 +2,7 @@
 
 import { constants, fstatSync, mkdirSync, openSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
-import { errnoOf, ignoreErrors } from "../../../../containerizer/host/files.ts";
+import { errnoOf, ignoreErrors } from "../../../../system/files.ts";
 import { fail } from "../../../toolkit/command.ts";
 import type { OutputStyle } from "./messages.ts";
 

@@ -6,7 +6,7 @@
 import { readdirSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { errnoOf, ignoreErrors } from "../../../../containerizer/host/files.ts";
+import { errnoOf, ignoreErrors } from "../../../../system/files.ts";
 import { fail } from "../../../toolkit/command.ts";
 import type { Job } from "./caller.ts";
 import type { Request } from "./request.ts";

@@ -5,8 +5,11 @@ import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { PassThrough } from "node:stream";
 import type { TLSSocket } from "node:tls";
-import { LAUNCHER_PATH, type LauncherPlan } from "../../../../../worker/protocol/launcher.ts";
-import { STOP_SIGNAL_NAMES } from "../../../../../worker/protocol/signals.ts";
+import {
+  LAUNCHER_PATH,
+  type LauncherPlan,
+} from "../../../../../worker/protocol/agents/launcher.ts";
+import { STOP_SIGNAL_NAMES } from "../../../../../worker/protocol/tasks/signals.ts";
 import * as channel from "../../../../gang-launcher/channel.ts";
 import { JOB_FOLDER } from "../environment.ts";
 import type { Caller } from "./caller.ts";

@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { constants } from "node:os";
 import { join } from "node:path";
-import { errnoOf } from "../../../../containerizer/host/files.ts";
+import { errnoOf } from "../../../../system/files.ts";
 import { KILL_WAIT_SECONDS } from "../job-scripts.ts";
 import { CARRIERS } from "../signals.ts";
 import { timeText } from "../values.ts";

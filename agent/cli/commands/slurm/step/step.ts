@@ -5,7 +5,7 @@
 
 import { closeSync, realpathSync } from "node:fs";
 import { resolve } from "node:path";
-import { ignoreErrors } from "../../../../containerizer/host/files.ts";
+import { ignoreErrors } from "../../../../system/files.ts";
 import { fail } from "../../../toolkit/command.ts";
 import { helpLines, type Line, VERSION } from "../arguments.ts";
 import { QUEUE_DESCRIPTOR } from "../job-scripts.ts";

@@ -3,7 +3,7 @@
  * before the command first runs in a task, and then every minute.
  */
 
-import { decodeExecRights, encodeExecRights } from "../../../../protocol/exec-rights.ts";
+import { decodeExecRights, encodeExecRights } from "../../../../protocol/access/exec-rights.ts";
 import type { Gauge } from "../../../../protocol/rimrock/checks.ts";
 import { textHash } from "../../../../std/text-hash.ts";
 import { parseTaskId } from "../../model/ids.ts";

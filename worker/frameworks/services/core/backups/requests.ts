@@ -2,9 +2,9 @@
 
 import { isAuthorized } from "../../../../api/authorizer.ts";
 import { type Identity, isTenant } from "../../../../api/identity.ts";
-import { forbidden, hostPathProblem } from "../../../../protocol/isolation.ts";
 import { serviceOfSeries } from "../../../../protocol/services/backups.ts";
 import { instancesOf, type RunSpec } from "../../../../protocol/services/run-spec.ts";
+import { forbidden, hostPathProblem } from "../../../../protocol/tasks/isolation.ts";
 import { isSameJson } from "../../../../std/plain-json.ts";
 import { err, ok, type Result } from "../../../../std/result.ts";
 import { mayChange, saveRefusal } from "../../../core/rights.ts";

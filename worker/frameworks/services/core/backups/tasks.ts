@@ -3,7 +3,6 @@
  * master's checks of their author, secrets and isolation, and reliable status updates.
  */
 
-import { commandExitCode } from "../../../../protocol/exit-code.ts";
 import { KNOWN } from "../../../../protocol/known-messages.ts";
 import {
   type BackupOptions,
@@ -15,6 +14,7 @@ import {
   type VolumeBackup,
 } from "../../../../protocol/services/backups.ts";
 import { isAway, isTerminal } from "../../../../protocol/task-state.ts";
+import { commandExitCode } from "../../../../protocol/tasks/exit-code.ts";
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import { decodeUtf8 } from "../../../../protocol/wire/utf8.ts";
 import type { OfferPool } from "../../../../sdk/placement/offer-pool.ts";

@@ -1,8 +1,8 @@
 /** Keeps a service out of another principal's project, whose members trust each other. */
 
 import { type Identity, isTenant } from "../../../../api/identity.ts";
-import { isOnPrivateNetwork, projectOf } from "../../../../protocol/networks.ts";
 import type { RunSpec } from "../../../../protocol/services/run-spec.ts";
+import { isOnPrivateNetwork, projectOf } from "../../../../protocol/tasks/networks.ts";
 import { mayChange } from "../../../core/rights.ts";
 import { parentOf } from "../../model/ids.ts";
 import { instancesOfGroup, siblingsOf } from "../facts/shared-volumes.ts";

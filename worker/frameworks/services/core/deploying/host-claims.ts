@@ -3,8 +3,7 @@
  * one team would lead to another's service. The cost depends on a host's services, not on all.
  */
 
-import { CLOUDFLARED_PORT, TUNNEL_PORT } from "../../../../protocol/networks.ts";
-import { INGRESS_SERVICE, LOCAL_DOMAIN, localHostOf } from "../../../../protocol/router.ts";
+import { INGRESS_SERVICE, LOCAL_DOMAIN, localHostOf } from "../../../../protocol/agents/router.ts";
 import {
   dnsLabelOf,
   dnsNameOf,
@@ -21,6 +20,7 @@ import {
   wildcardOf,
 } from "../../../../protocol/services/hosts.ts";
 import type { RunSpec } from "../../../../protocol/services/run-spec.ts";
+import { CLOUDFLARED_PORT, TUNNEL_PORT } from "../../../../protocol/tasks/networks.ts";
 import { memoized } from "../../../../std/memoized.ts";
 import { SetIndex } from "../../../core/set-index.ts";
 import { bucketBelow, bucketOf, hostBucketsOf, namesHost, routesOf } from "../../model/hosts.ts";

@@ -2,7 +2,6 @@
 
 import { mayUseRole } from "../../../../api/authorizer.ts";
 import { type Identity, isTenant } from "../../../../api/identity.ts";
-import { forbidden, isNestedVolumeRefusal } from "../../../../protocol/isolation.ts";
 import {
   instancesOf,
   isPod,
@@ -12,6 +11,7 @@ import {
   tasksOf,
   withInstances,
 } from "../../../../protocol/services/run-spec.ts";
+import { forbidden, isNestedVolumeRefusal } from "../../../../protocol/tasks/isolation.ts";
 import { isSameJson } from "../../../../std/plain-json.ts";
 import { err, ok, type Result } from "../../../../std/result.ts";
 import { mayChange, mayWrite, saveRefusal } from "../../../core/rights.ts";

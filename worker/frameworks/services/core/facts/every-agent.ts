@@ -1,6 +1,6 @@
 /** Which agents a service on every agent matches, and whether those are only switched off. */
 
-import { FLEET_ATTRIBUTE } from "../../../../protocol/fleets.ts";
+import { FLEET_ATTRIBUTE } from "../../../../protocol/fleets/fleets.ts";
 import type { RunSpec } from "../../../../protocol/services/run-spec.ts";
 import { admits } from "../../../../sdk/placement/constraints.ts";
 import { fieldOf, type Site } from "../../../../sdk/placement/site.ts";

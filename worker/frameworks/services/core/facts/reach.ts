@@ -1,9 +1,9 @@
 /** Which agents a project may spread over: those with WireGuard that reach the ones it is on. */
 
+import { ROUTER_ATTRIBUTE } from "../../../../protocol/agents/router.ts";
 import { apartText, whyApart } from "../../../../protocol/link/peers.ts";
-import { projectOf } from "../../../../protocol/networks.ts";
-import { ROUTER_ATTRIBUTE } from "../../../../protocol/router.ts";
 import { type Port, portsOf, type RunSpec } from "../../../../protocol/services/run-spec.ts";
+import { projectOf } from "../../../../protocol/tasks/networks.ts";
 import { routesOf } from "../../model/hosts.ts";
 import {
   hasSegments,

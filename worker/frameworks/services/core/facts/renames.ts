@@ -1,6 +1,6 @@
 /** Reads what renames have recorded on their sources, and on those copies' services. */
 
-import { IMAGE_VOLUMES } from "../../../../protocol/project-files.ts";
+import { IMAGE_VOLUMES } from "../../../../protocol/files/project-files.ts";
 import { instanceName } from "../../../../protocol/services/instance-name.ts";
 import type { RunSpec } from "../../../../protocol/services/run-spec.ts";
 import { renameCommand, type VolumeRename } from "../../../../protocol/services/volume-rename.ts";

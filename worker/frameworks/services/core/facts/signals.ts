@@ -5,8 +5,8 @@
 
 import { isCut, whyApart } from "../../../../protocol/link/peers.ts";
 import { REQUEST_FAULTS } from "../../../../protocol/link/traffic.ts";
-import { projectOf } from "../../../../protocol/networks.ts";
 import type { RunSpec } from "../../../../protocol/services/run-spec.ts";
+import { projectOf } from "../../../../protocol/tasks/networks.ts";
 import { routesOf } from "../../model/hosts.ts";
 import { publishedOf } from "../../model/private-network.ts";
 import { isInProject } from "../../model/project.ts";

@@ -1,7 +1,7 @@
 /** What follows when a task ends by itself: a growing delay, and a stop if it has never worked. */
 
-import { splitVersion } from "../../../../protocol/secrets.ts";
 import { instancesOf, schedulingOf } from "../../../../protocol/services/run-spec.ts";
+import { splitVersion } from "../../../../protocol/tasks/secrets.ts";
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import { type FailedLaunch, withFailure } from "../../../../sdk/placement/failures.ts";
 import { defined } from "../../../../std/assert.ts";

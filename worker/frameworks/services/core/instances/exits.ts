@@ -1,7 +1,7 @@
 /** Instances that stay exited, because `rimrock.restart` does not start them again. */
 
-import { commandExitCode, explainsExit } from "../../../../protocol/exit-code.ts";
 import { KNOWN } from "../../../../protocol/known-messages.ts";
+import { commandExitCode, explainsExit } from "../../../../protocol/tasks/exit-code.ts";
 import { defined } from "../../../../std/assert.ts";
 import { mayExit } from "../../model/lifecycle.ts";
 import { removeInstance } from "../lifecycle/instances.ts";

@@ -5,9 +5,9 @@
  */
 
 import { isTenant } from "../../../../api/identity.ts";
-import { isOnPrivateNetwork } from "../../../../protocol/networks.ts";
 import { addressVariablesOf } from "../../../../protocol/services/endpoints.ts";
 import { dependenciesOf, portsOf } from "../../../../protocol/services/run-spec.ts";
+import { isOnPrivateNetwork } from "../../../../protocol/tasks/networks.ts";
 import { parentOf } from "../../model/ids.ts";
 import { isServing } from "../rows/instance-facts.ts";
 import type { Definition, InstanceRow, ServiceRow } from "../rows.ts";

@@ -1,8 +1,8 @@
 /** Agents come into view by their offers, and leave it when the master reports their loss. */
 
+import { ROUTER_ATTRIBUTE } from "../../../../protocol/agents/router.ts";
 import { TASKS_PER_RECONCILE } from "../../../../protocol/limits.ts";
 import { KEY_REVOKED } from "../../../../protocol/link/peers.ts";
-import { ROUTER_ATTRIBUTE } from "../../../../protocol/router.ts";
 import { isAway } from "../../../../protocol/task-state.ts";
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import type { Site } from "../../../../sdk/placement/site.ts";

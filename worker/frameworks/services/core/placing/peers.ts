@@ -1,7 +1,7 @@
 /** Keeps the reports of the agents on the private network, and assigns their subnets. */
 
 import { halvesOf, KEY_REVOKED } from "../../../../protocol/link/peers.ts";
-import { projectOf } from "../../../../protocol/networks.ts";
+import { projectOf } from "../../../../protocol/tasks/networks.ts";
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import { isSameJson } from "../../../../std/plain-json.ts";
 import { err, ok } from "../../../../std/result.ts";

@@ -6,11 +6,11 @@
  * time limit, because the agent may be dead. An agent still rejects a copy that it knows is old.
  */
 
+import { encodeVolumeSync, VOLUME_SYNC } from "../../../../protocol/agents/volume-sync.ts";
 import type { VolumeRecord } from "../../../../protocol/rimrock/sharing.ts";
 import { isResident, sharedVolumesOf } from "../../../../protocol/services/run-spec.ts";
 import { isAway } from "../../../../protocol/task-state.ts";
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
-import { encodeVolumeSync, VOLUME_SYNC } from "../../../../protocol/volume-sync.ts";
 import { defined } from "../../../../std/assert.ts";
 import { least } from "../../../../std/least.ts";
 import { findShared } from "../facts/shared-volumes.ts";

@@ -7,8 +7,8 @@
  * 3. Apart from the time after an import, only a copy's own agent can declare it outdated.
  */
 
+import { decodeVolumeSync } from "../../../../protocol/agents/volume-sync.ts";
 import type { VolumeRecord } from "../../../../protocol/rimrock/sharing.ts";
-import { decodeVolumeSync } from "../../../../protocol/volume-sync.ts";
 import { defined } from "../../../../std/assert.ts";
 import { parseTaskId } from "../../model/ids.ts";
 import {
