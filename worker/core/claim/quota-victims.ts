@@ -22,7 +22,7 @@ import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import { type Candidate, excessOf, type Members, rowsOf, spareUnits } from "./candidates.ts";
-import { keptFrom } from "./kept-quota.ts";
+import { creditOf, keptFrom } from "./kept-quota.ts";
 import { Fitter } from "./openings.ts";
 import { isWithinGuarantee } from "./queue.ts";
 import { yieldsQuota } from "./quota.ts";
@@ -109,7 +109,7 @@ export function leftByLimit(
   const isGrown = (key: string): boolean =>
     state.index.holdsOfClaim(key).some((hold) => grown(hold) !== hold);
   const awaited = [
-    horizon === "NOW" ? {} : awaitedBeside(state, claim, isOwn),
+    horizon === "NOW" ? {} : awaitedInTeam(state, claim, horizon),
     countedIn(
       state,
       ofOthers.flatMap(([key, rows]) => rows.filter((it) => !isTaken(key, it))),
@@ -134,6 +134,31 @@ export function leftByLimit(
       byLimit[kind] = quantityOf(limits, kind) - used - kept + quantityOf(freed, kind);
   }
   return byLimit;
+}
+
+/**
+ * What the team's other claims preempt for. One that catches up may have collected or set aside
+ * more than that, and keeps it. `keptFrom` counts the same for a claim with kept quota.
+ */
+function awaitedInTeam(state: MasterState, claim: ClaimRow, horizon: Horizon): Quantities {
+  const top = topRole(claim.role);
+  const sums = [awaitedBeside(state, claim, (role) => topRole(role) === top)];
+  for (const other of state.index.preemptingClaims()) {
+    const key = keyOf.claim(other);
+    if (!state.tables.plan.get(key)?.catchUp || key === keyOf.claim(claim)) continue;
+    if (topRole(other.role) !== top || outranks(state, claim.role, other.role)) continue;
+    if (creditOf(state, other)) continue;
+    const setAside = setAsideIn(
+      state,
+      top,
+      (it) => it === key && isLeft(state, claim, it, horizon),
+    );
+    const held = addQuantities(countedIn(state, state.index.holdsOfClaim(key)), setAside);
+    const awaited = awaitedBeside(state, claim, (_, it) => it === key);
+    for (const [kind, amount] of Object.entries(held))
+      sums.push({ [kind]: Math.max(0, amount - quantityOf(awaited, kind)) });
+  }
+  return sums.reduce(addQuantities);
 }
 
 /** A claim that has given notice goes before its team's equals, unless those are owed too. */
