@@ -46,6 +46,9 @@ test.each([
   [32195, "a team may be exactly one task below its share"],
   [34212, "a subrole whose room a sibling has won does not take another team's instead"],
   [32669, "the last gang of a client that lags within its team does not count against the team"],
+  [35791, "a framework that has declined an offer without CPUs still wins only a part of the room"],
+  [35896, "a framework with short tasks gets its share beside a large task that waits for memory"],
+  [35904, "a subrole that wins a large task's room leaves its waiting sibling a part"],
 ])("seed %i: %s", (seed) => expectFair(generate(seed)));
 
 const SPARE_PAIRS = [

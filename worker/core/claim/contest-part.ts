@@ -18,17 +18,20 @@ import type { Client } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
 import { orderFor } from "./gpus.ts";
-import { ORDER_WORK, timesOf } from "./precedence.ts";
+import { areRelated, ORDER_WORK, timesOf } from "./precedence.ts";
 import { recentShifts } from "./recent-use.ts";
 
 const KINDS = ["cpus", "mem"];
 
-/** The room for the tasks with which the client reaches the claim's share, or else all of it. */
+/**
+ * The room for the tasks with which the client reaches the claim's share, or else all of it.
+ * `asked` has the keys of the clients that have had their offer in this contest.
+ */
 export function partFor(
   state: MasterState,
   client: Client,
   claim: ClaimRow,
-  room: Resources,
+  { room, asked }: { readonly room: Resources; readonly asked: readonly string[] },
 ): Resources {
   const { claims, tables } = state;
   if (claims.recentUse.get(clientKey(claim))?.successor !== keyOf.claim(claim)) return room;
@@ -39,23 +42,44 @@ export function partFor(
   // Reserved and spare parts are not interchangeable with the rest.
   const isSingle = (kind: string): boolean => room.filter(({ name }) => name === kind).length === 1;
   if (!KINDS.every((kind) => isSingle(kind) && quantityOf(size, kind) > 0)) return room;
-  const [order, recent, all] = [orderFor(state, claim), recentShifts(state), quantitiesOf(room)];
-  const isAheadWith = (count: number): boolean => {
+  const all = quantitiesOf(room);
+  const fits = (count: number): boolean => containsQuantities(all, scaleQuantities(size, count));
+  if (!fits(2)) return room;
+  const [order, recent] = [orderFor(state, claim), recentShifts(state)];
+  // A team reaches the claim's share as a whole, so the first winner would leave its teammates none.
+  const isWaitingTeammate = (it: ClaimRow): boolean =>
+    areRelated(it, client) &&
+    !areRelated(claim, client) &&
+    !asked.includes(clientKey(it)) &&
+    order.wantsOffers(it) &&
+    containsQuantities(size, timesOf(it, unitOf(it)));
+  claims.work -= claims.ranks.size >> 2;
+  const queue = [...claims.ranks.keys()].flatMap((key) => tables.claim.get(key) ?? []);
+  const own = { client, count: 0 };
+  const gains = [own, ...queue.filter(isWaitingTeammate).map((it) => ({ client: it, count: 0 }))];
+  const byClient = new Map(gains.map((it) => [clientKey(it.client), it]));
+  const nextToGain = (): typeof own | undefined => {
     claims.work -= ORDER_WORK * tables.framework.size;
-    const shifts = [...recent, { client, thousandths: scaleQuantities(size, count) }];
+    const shifts = recent.concat(
+      gains.map((it) => ({ client: it.client, thousandths: scaleQuantities(size, it.count) })),
+    );
     const keys = order.read({ random: prng(0), tied: [claim], ties: "LOST", shifts }, (clients) =>
       Array.from(clients, clientKey),
     );
-    return keys.indexOf(clientKey(client)) < keys.indexOf(clientKey(claim));
+    return byClient.get(keys.find((it) => byClient.has(it) || it === clientKey(claim)) ?? "");
   };
-  const fits = (count: number): boolean => containsQuantities(all, scaleQuantities(size, count));
-  if (!fits(2) || !isAheadWith(0)) return room;
-  let count = 1;
-  while (fits(count + 1) && isAheadWith(count)) count += Math.ceil(count / 4);
-  if (!fits(count + 1)) return room;
+  if (nextToGain() === undefined) return room;
+  own.count = 1;
+  for (let total = 1; fits(total + 1); ) {
+    const [next, step] = [nextToGain(), Math.ceil(total / 4)];
+    if (next === undefined) break;
+    next.count += step;
+    total += step;
+  }
+  if (!fits(own.count + 1)) return room;
   return room.map((it) =>
     it.kind === "SCALAR" && KINDS.includes(it.name)
-      ? { ...it, thousandths: count * quantityOf(size, it.name) }
+      ? { ...it, thousandths: own.count * quantityOf(size, it.name) }
       : it,
   );
 }

@@ -211,7 +211,7 @@ function askNext(
     }
     for (const hold of holds) tables.hold.put({ ...hold, resources: NO_RESOURCES });
     const loser = entrants.find(({ hold }) => hold && hold === holds[0])?.claim;
-    const part = loser ? partFor(state, client, loser, resources) : resources;
+    const part = loser ? partFor(state, client, loser, { room: resources, asked }) : resources;
     const isAllowed =
       part === resources || !applyRules({ ...candidate, skipsBrakes: true }, part).rejectedBy;
     const offered = isAllowed ? part : resources;

@@ -48,13 +48,15 @@ export function noteContestAnswer(
   offer: OfferRow,
   answer: "USED" | "DECLINED",
 ): void {
+  const isIgnored = answer === "DECLINED" && nowMs >= (offer.timeoutAtMs ?? Infinity);
+  // A client that wants more must still decline an offer that lacks CPUs or memory.
+  if (answer === "DECLINED" && !isIgnored && offer.contest?.likelyUse.length === 0) return;
   const answers = state.claims.contestAnswers;
   answers.delete(clientKey(offer));
   for (const [oldest, { atMs }] of answers) {
     if (nowMs < atMs + MEMORY_MS) break;
     answers.delete(oldest);
   }
-  const isIgnored = answer === "DECLINED" && nowMs >= (offer.timeoutAtMs ?? Infinity);
   answers.set(clientKey(offer), { type: isIgnored ? "IGNORED" : answer, atMs: nowMs });
 }
 
