@@ -9,6 +9,7 @@ import type * as link from "../../worker/protocol/link/messages.ts";
 import { type SecretHolder, secretVariables } from "../../worker/protocol/tasks/secrets.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { encodeJson } from "../../worker/protocol/wire/json.ts";
+import { isFolderName } from "../../worker/std/paths.ts";
 import { emptyStatus } from "./check-plan.ts";
 import { emptyResults } from "./check-results.ts";
 import { complete } from "./completed.ts";
@@ -352,8 +353,4 @@ function containerObstacle(source: DockerSource, place: ContainerPlace): string 
   const terminal = container.tty_info && terminalSize(container.tty_info);
   if (terminal !== undefined && !terminal.ok) return terminal.error;
   return mesosContainerObstacle({ ...container, volumes: plainVolumes(container) }, place);
-}
-
-function isFolderName(id: string): boolean {
-  return id !== "" && id !== "." && id !== ".." && !/[/\0]/.test(id);
 }

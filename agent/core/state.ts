@@ -9,6 +9,7 @@ import type * as link from "../../worker/protocol/link/messages.ts";
 import type { AgentLimits, CheckResults } from "../../worker/protocol/rimrock/checks.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { assert, defined } from "../../worker/std/assert.ts";
+import { hexOf } from "../../worker/std/binary.ts";
 import type { Prng } from "../../worker/std/prng.ts";
 import { type Change, Table } from "../../worker/std/table.ts";
 import { TimerQueue } from "../../worker/std/timer-queue.ts";
@@ -225,7 +226,7 @@ export function newContainerId(context: StepContext, seq: number): ContainerId {
 
 /** UUID text of 16 bytes. */
 function uuidText(bytes: Uint8Array): string {
-  const hex = Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+  const hex = hexOf(bytes);
   return hex.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
 }
 

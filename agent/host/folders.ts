@@ -1,11 +1,9 @@
 /** Paths that stay beneath a folder. */
+
 import { chownSync, lstatSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { isFolderName } from "../../worker/std/paths.ts";
 import type { Account } from "../system/types.ts";
-
-export function isFolderName(name: string): boolean {
-  return name !== "" && name !== "." && name !== ".." && !/[/\0]/.test(name);
-}
 
 /**
  * The names of a relative path, outermost first; undefined when it is absolute, empty, or could

@@ -15,6 +15,7 @@ import {
 import { BYTES_FORM, parseBytes } from "../../worker/std/bytes.ts";
 import { DURATION_FORM, formatDuration, parseDurationMs } from "../../worker/std/duration.ts";
 import { isWithin } from "../../worker/std/paths.ts";
+import { jsonOrUndefined } from "../../worker/std/plain-json.ts";
 import { repeatedKey } from "../../worker/std/repeated-key.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { Secret } from "../../worker/std/secret.ts";
@@ -170,19 +171,10 @@ export function certificates(file: string, readFile: ReadFile): Parsed<string> {
   return err(`${file} contains no PEM certificate`);
 }
 
-/** Undefined if malformed. The parser's message is dropped because it may quote a password. */
-function secretJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
-}
-
 /** Refuses other kinds of token, which must not be left on a machine. */
 export function joinToken(text: string): Parsed<Secret> {
   const [token = "", payload = ""] = /^[\w-]+\.([\w-]+)\.[\w-]+$/.exec(text.trim()) ?? [];
-  const claims = secretJson(Buffer.from(payload, "base64url").toString());
+  const claims = jsonOrUndefined(Buffer.from(payload, "base64url").toString());
   if (isObject(claims) && claims.kind === "join") return ok(new Secret(token));
   return err("is not a join token; create one with `rimrock token create --kind join`");
 }
@@ -192,7 +184,7 @@ export function dockerConfig(text: string, readFile: ReadFile): Parsed<string> {
   const isInline = text.trimStart().startsWith("{");
   const content = isInline ? ok(text) : readFile(resolve(text));
   if (!content.ok) return err(`${text}: ${content.error}`);
-  if (secretJson(content.value) !== undefined) return isInline ? content : path(text);
+  if (jsonOrUndefined(content.value) !== undefined) return isInline ? content : path(text);
   return err(`${isInline ? "" : `${text} `}is not JSON; use the format of ~/.docker/config.json`);
 }
 
@@ -201,7 +193,7 @@ export function environment(text: string, readFile: ReadFile): Parsed<Record<str
   const file = text.replace(/^file:\/\//, "");
   const content = text.trimStart().startsWith("{") ? ok(text) : readFile(resolve(file));
   if (!content.ok) return err(`${file}: ${content.error}`);
-  const parsed = secretJson(content.value);
+  const parsed = jsonOrUndefined(content.value);
   const example = '{"JAVA_HOME": "/opt/java"}';
   if (parsed === undefined) return err(`is not JSON; write an object like ${example}`);
   if (!isObject(parsed)) return err(`is not an object; write one like ${example}`);

@@ -5,12 +5,14 @@
  * Negotiation follows Mesos, not RFC 9110: a Content-Type must match exactly, parameters and case
  * included, and the weights in `Accept` do not rank types, although a weight of 0 excludes one.
  */
+
 import type { MessageName, Messages } from "../protocol/descriptors.ts";
 import { REQUEST_BYTES } from "../protocol/limits.ts";
 import type { DecodeError } from "../protocol/wire/decode-error.ts";
 import type { MessageEncoding } from "../protocol/wire/encoding.ts";
 import { decodeJson } from "../protocol/wire/json.ts";
 import { decodeProtobuf } from "../protocol/wire/protobuf.ts";
+import { joinBytes } from "../std/binary.ts";
 import { parseDurationMs } from "../std/duration.ts";
 import { err, ok, type Result } from "../std/result.ts";
 import { type Answer, answerOf, type ErrorAnswer } from "./answer.ts";
@@ -103,17 +105,7 @@ export async function readBounded(
     if (length > limit) return undefined;
     chunks.push(chunk);
   }
-  return concat(chunks);
-}
-
-export function concat(chunks: readonly Uint8Array[]): Uint8Array {
-  const bytes = new Uint8Array(chunks.reduce((sum, { length }) => sum + length, 0));
-  let at = 0;
-  for (const chunk of chunks) {
-    bytes.set(chunk, at);
-    at += chunk.length;
-  }
-  return bytes;
+  return joinBytes(chunks);
 }
 
 export function decodeBody<N extends MessageName>(
@@ -150,7 +142,7 @@ export function checkCallback({ jsonp }: Query): ErrorAnswer | undefined {
 export function documentAnswer(json: Answer["body"], query: Query): Answer {
   if (query.jsonp === undefined) return answerOf("application/json", json);
   const parts = [`${query.jsonp}(`, json, ")"].map(bytesOf);
-  return checkCallback(query) ?? answerOf("text/javascript", concat(parts));
+  return checkCallback(query) ?? answerOf("text/javascript", joinBytes(parts));
 }
 
 const encoder = new TextEncoder();

@@ -2,6 +2,7 @@
 
 import { encodeBase64 } from "../protocol/wire/base64.ts";
 import { defined } from "../std/assert.ts";
+import { hexOf } from "../std/binary.ts";
 import { Recent } from "../std/recent.ts";
 import { Secret } from "../std/secret.ts";
 
@@ -76,10 +77,6 @@ export class Keys {
 /** So many random bytes, in hexadecimal. */
 export function randomHex(bytes: number): string {
   return hexOf(crypto.getRandomValues(new Uint8Array(bytes)));
-}
-
-export function hexOf(bytes: Uint8Array): string {
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }
 
 export function newRootSecret(): Secret {

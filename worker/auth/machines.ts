@@ -4,7 +4,8 @@ import { errors, jwtVerify, SignJWT } from "jose";
 import { textToSign } from "../protocol/link/keys.ts";
 import type * as link from "../protocol/link/messages.ts";
 import { defined } from "../std/assert.ts";
-import { hexOf, type Keys, randomHex } from "./keys.ts";
+import { hexOf } from "../std/binary.ts";
+import { type Keys, randomHex } from "./keys.ts";
 
 export const PUBLIC_KEY_BYTES = 32;
 const KEY_ID_BYTES = 16;

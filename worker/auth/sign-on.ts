@@ -5,7 +5,7 @@
 
 import type { Grant } from "../api/identity.ts";
 import type { IssuerEntry } from "../api/issuer-entry.ts";
-import { hexOf } from "./keys.ts";
+import { hexOf } from "../std/binary.ts";
 
 export interface SignOn {
   /** The issuer's name. */

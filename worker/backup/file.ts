@@ -9,6 +9,7 @@
  */
 
 import { decodeBase64, encodeBase64 } from "../protocol/wire/base64.ts";
+import { hexOf } from "../std/binary.ts";
 import { err, ok, type Result } from "../std/result.ts";
 
 export const BACKUP_VERSION = 1;
@@ -90,7 +91,7 @@ function parsePart(text: string): Part | undefined {
 
 async function digestOf(previous: string, text: string): Promise<string> {
   const digest = await crypto.subtle.digest("SHA-256", encoder.encode(previous + text));
-  return Array.from(new Uint8Array(digest), (byte) => byte.toString(16).padStart(2, "0")).join("");
+  return hexOf(new Uint8Array(digest));
 }
 
 /** Returns a JSON string: the nonce, a dot, and the ciphertext with its tag. */

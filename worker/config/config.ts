@@ -13,6 +13,7 @@ import { parseBytes } from "../std/bytes.ts";
 import { parseDurationMs } from "../std/duration.ts";
 import { err, ok, type Result } from "../std/result.ts";
 import type { Secret } from "../std/secret.ts";
+import { isIpv4 } from "../std/subnets.ts";
 import { type AccessVariables, readAccess, readHookReach } from "./access.ts";
 import { buildFacts, type VersionMetadata } from "./build.ts";
 import { type BucketSettings, type OutputVariables, readBucket } from "./output.ts";
@@ -326,9 +327,4 @@ function readDomain(env: Variables, errors: ConfigError[]): MasterSettings["doma
   if (parsed.ok) return parsed.value;
   errors.push({ variable: "RIMROCK_DOMAIN", message: `'${text}' ${parsed.error}.` });
   return undefined;
-}
-
-function isIpv4(text: string): boolean {
-  const parts = text.split(".");
-  return parts.length === 4 && parts.every((part) => /^\d{1,3}$/.test(part) && Number(part) < 256);
 }

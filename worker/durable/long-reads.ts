@@ -8,7 +8,8 @@
  */
 
 import type { CancelTimer, Runtime } from "../runtime/runtime.ts";
-import { joinBytes, type Piece, type Slice, type Slices } from "./slices.ts";
+import { joinBytes } from "../std/binary.ts";
+import type { Piece, Slice, Slices } from "./slices.ts";
 
 const READS_AT_ONCE = 16;
 const READS_WAITING = 500;

@@ -4,8 +4,10 @@
  * 1. A call waits for at most one slice, however many readers there are.
  * 2. Readers take turns in the order in which they ask.
  */
+
 import { encodeUtf8 } from "../protocol/wire/utf8.ts";
 import type { Runtime } from "../runtime/runtime.ts";
+import { joinBytes } from "../std/binary.ts";
 
 /** A slice ends after this much, whichever comes first. */
 const SLICE_MS = 1.5;
@@ -30,18 +32,6 @@ function join(pieces: readonly Piece[]): Uint8Array {
   const isText = pieces.every((piece) => typeof piece === "string");
   if (isText) return encoder.encode(pieces.join(""));
   return joinBytes(pieces.map((piece) => (typeof piece === "string" ? encodeUtf8(piece) : piece)));
-}
-
-export function joinBytes(all: readonly Uint8Array[]): Uint8Array {
-  const [only] = all;
-  if (all.length === 1 && only !== undefined) return only;
-  const bytes = new Uint8Array(all.reduce((sum, { length }) => sum + length, 0));
-  let at = 0;
-  for (const piece of all) {
-    bytes.set(piece, at);
-    at += piece.length;
-  }
-  return bytes;
 }
 
 /** How many recent slices the metrics cover. */

@@ -5,16 +5,17 @@
  *
  * An object's metadata names the sandbox's owner, so reading it needs no memory of the task.
  */
+
 import { AwsV4Signer } from "aws4fetch";
 import { PLAIN_TEXT } from "../api/answer.ts";
 import type { Place } from "../api/permission.ts";
-import { hexOf } from "../auth/keys.ts";
 import type { BucketSettings } from "../config/output.ts";
 import { describeBucketAnswer } from "../protocol/files/task-output.ts";
 import type * as link from "../protocol/link/messages.ts";
 import { decodeBase64, encodeBase64 } from "../protocol/wire/base64.ts";
 import { decodeUtf8, encodeUtf8 } from "../protocol/wire/utf8.ts";
 import { retryLostConnection } from "../runtime/lost-connection.ts";
+import { hexOf } from "../std/binary.ts";
 import { err, ok, type Result } from "../std/result.ts";
 
 export interface ObjectName

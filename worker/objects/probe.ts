@@ -7,7 +7,6 @@
  */
 
 import { builtInNames } from "../api/built-ins.ts";
-import { hexOf } from "../auth/keys.ts";
 import {
   CHAIN_CALLS_MAX,
   type ProbedCalls,
@@ -18,6 +17,7 @@ import {
 } from "../protocol/cloudflare/probe.ts";
 import { systemRuntime, within } from "../runtime/runtime.ts";
 import { defined, unreachable } from "../std/assert.ts";
+import { hexOf } from "../std/binary.ts";
 import { type CallDepth, DEPTH_MAX, REFUSED, SOONEST_ALARM_MS } from "./call-depth.ts";
 import { type Env, stubMaker } from "./env.ts";
 

@@ -5,7 +5,8 @@
 
 import { admissionErrors } from "../api/access-errors.ts";
 import { edgeErrors } from "../api/edge-errors.ts";
-import { type Checked, concat } from "../api/request.ts";
+import type { Checked } from "../api/request.ts";
+import { joinBytes } from "../std/binary.ts";
 import { err, ok } from "../std/result.ts";
 import {
   decodedBytes,
@@ -40,8 +41,7 @@ export async function readRequestBody(
       const bytes = Math.ceil(decodedBytes({ length, values }));
       if (!(await reservation.take({ lane, bytes }))) return noRoom();
     }
-    const [first, second] = chunks.value;
-    return ok(first !== undefined && second === undefined ? first : concat(chunks.value));
+    return ok(joinBytes(chunks.value));
   } catch (cause) {
     return err(edgeErrors.BODY_BROKEN(cause));
   }

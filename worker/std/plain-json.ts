@@ -1,5 +1,14 @@
 /** Plain JSON values, in which a member that is undefined counts as absent. */
 
+/** Undefined if malformed. The parser's message is dropped because it may quote a password. */
+export function jsonOrUndefined(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
 /** The order of an object's members does not matter. */
 export function isSameJson(a: unknown, b: unknown): boolean {
   if (a === b) return true;

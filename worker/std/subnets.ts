@@ -1,5 +1,10 @@
 /** Arithmetic on IPv4 subnets, which are written like 10.0.0.0/24. An address counts as a /32. */
 
+export function isIpv4(text: string): boolean {
+  const parts = text.split(".");
+  return parts.length === 4 && parts.every((part) => /^\d{1,3}$/.test(part) && Number(part) < 256);
+}
+
 export function rangeOf(cidr: string): { readonly first: number; readonly last: number } {
   const [address = "", length = 32] = cidr.split("/");
   const number = address.split(".").reduce((sum, octet) => sum * 256 + Number(octet), 0);

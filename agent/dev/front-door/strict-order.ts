@@ -1,4 +1,5 @@
 /** Reads the body of a POST to the strict mode's control endpoint. */
+
 import { DAILY_LIMITS } from "../../../worker/protocol/cloudflare/free-plan.ts";
 import {
   CONNECTION_KINDS,
@@ -6,6 +7,7 @@ import {
   STRICT_DEFAULTS,
   type StrictOrder,
 } from "../../../worker/protocol/cloudflare/strict.ts";
+import { jsonOrUndefined } from "../../../worker/std/plain-json.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 
 /** 1.5 times this still fits a timer. */
@@ -23,7 +25,7 @@ const FIELDS = new Map<string, number | boolean | readonly string[]>(
 );
 
 export function parseOrder(text: string): Result<StrictOrder, string> {
-  const order = parseJson(text);
+  const order = jsonOrUndefined(text);
   if (typeof order !== "object" || order === null || Array.isArray(order))
     return err('The body must be a JSON object, such as {"cut": ["streams"]}.');
   for (const [name, value] of Object.entries(order)) {
@@ -31,14 +33,6 @@ export function parseOrder(text: string): Result<StrictOrder, string> {
     if (mistake !== undefined) return err(`"${name}" ${mistake}.`);
   }
   return ok(order);
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }
 
 function mistakeIn(name: string, value: unknown): string | undefined {

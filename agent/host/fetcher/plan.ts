@@ -3,8 +3,9 @@
 import { storedDigestOf } from "../../../worker/protocol/files/blobs.ts";
 import { withoutUriPasswords } from "../../../worker/protocol/tasks/secrets.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
+import { isFolderName } from "../../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { folderNames, isFolderName } from "../folders.ts";
+import { folderNames } from "../folders.ts";
 
 export type ArchiveKind = "TAR" | "TAR_ZSTD" | "ZIP" | "GZIP";
 

@@ -12,6 +12,7 @@
  * after a crash, without following links. Tasks own no folder above a volume, so they cannot plant
  * a link on the path to it.
  */
+
 import { randomUUID } from "node:crypto";
 import {
   chownSync,
@@ -26,6 +27,7 @@ import {
 } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { isFolderName } from "../../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { ContainerSpec } from "../../containerizer/containerizer.ts";
 import type { VolumeName } from "../../core/rows.ts";
@@ -34,7 +36,7 @@ import { errnoOf, ignoreErrors, isEmptyDirectory, makeDirectory } from "../../sy
 import { removeTree } from "../../system/programs.ts";
 import type { Account } from "../../system/types.ts";
 import { syncPath } from "../../system/whole-file.ts";
-import { folderNames, isFolderName, makeFolders } from "../folders.ts";
+import { folderNames, makeFolders } from "../folders.ts";
 
 /** The error is a sentence. */
 export function makeVolume(workDirectory: string, volume: VolumeName): Result<string, string> {

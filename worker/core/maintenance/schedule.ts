@@ -9,6 +9,7 @@ import type * as maintenance from "../../protocol/v1/maintenance.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { defined } from "../../std/assert.ts";
 import { err, ok, type Result } from "../../std/result.ts";
+import { isIpv4 } from "../../std/subnets.ts";
 import { removeAgent } from "../agent/remove.ts";
 import { unavailabilityMessage } from "../facts/agent.ts";
 import { rescindOffersOfAgent } from "../offer/offer.ts";
@@ -132,11 +133,6 @@ export function parseMachine(id: mesos.MachineID): Result<MachineName, Maintenan
 
 export function machineMessage({ hostname, ip }: MachineName): mesos.MachineID {
   return { hostname: hostname || undefined, ip: ip || undefined };
-}
-
-function isIpv4(text: string): boolean {
-  const parts = text.split(".");
-  return parts.length === 4 && parts.every((part) => /^\d{1,3}$/.test(part) && Number(part) < 256);
 }
 
 /** The named machines, which must be scheduled and not yet down. */

@@ -4,6 +4,7 @@
  */
 
 import { SHA256 } from "@stablelib/sha256";
+import { hexOf } from "../../std/binary.ts";
 
 export interface Hash {
   update(data: Uint8Array): void;
@@ -49,7 +50,7 @@ export class ResumableHash implements Hash {
   }
 
   hex(): string {
-    return Array.from(this.#hash.digest(), (byte) => byte.toString(16).padStart(2, "0")).join("");
+    return hexOf(this.#hash.digest());
   }
 
   save(): SavedHash {

@@ -1,4 +1,5 @@
 /** A scheduler's in-memory record of live tasks, pending operations and recent updates. */
+import { hexOf } from "../../std/binary.ts";
 
 /** How many updates to remember. Acknowledgements are rarely lost, so few are needed. */
 const HANDLED_MAX = 4_096;
@@ -56,7 +57,7 @@ export class RecentUpdates {
 
   /** "NEW" must be delivered. A duplicate either awaits its handler or has been handled. */
   arrival(uuid: Uint8Array): "NEW" | "DELIVERED" | "HANDLED" {
-    const key = hex(uuid);
+    const key = hexOf(uuid);
     const before = this.#updates.get(key);
     if (before !== undefined) return before;
     this.#updates.set(key, "DELIVERED");
@@ -77,10 +78,6 @@ export class RecentUpdates {
   }
 
   handled(uuid: Uint8Array): void {
-    this.#updates.set(hex(uuid), "HANDLED");
+    this.#updates.set(hexOf(uuid), "HANDLED");
   }
-}
-
-function hex(bytes: Uint8Array): string {
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }

@@ -3,6 +3,7 @@
 import type { MarathonExport } from "../../../../worker/protocol/services/answers.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { MasterClient } from "../../../../worker/sdk/master-client.ts";
+import { jsonOrUndefined } from "../../../../worker/std/plain-json.ts";
 import { type CommandContext, fail, failUsage } from "../../toolkit/command.ts";
 import { readText } from "../../toolkit/definitions/definition-file.ts";
 import { fieldsOf } from "../../toolkit/list/output.ts";
@@ -21,7 +22,7 @@ export async function readMarathon(
   const text = isUrl
     ? await download(context, source)
     : await readText(context, source, FILE_BYTES);
-  const found = collect(parsed(text));
+  const found = collect(jsonOrUndefined(text));
   return (
     found ??
     fail(
@@ -58,15 +59,6 @@ async function download(context: CommandContext, source: string): Promise<string
       `cannot read from Marathon: ${error.message.replace(/\s+/g, " ").slice(0, 200)}${advice}`,
     );
   });
-}
-
-function parsed(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    // The caller reports what it expected.
-    return undefined;
-  }
 }
 
 function collect(answer: unknown): MarathonExport | undefined {
