@@ -95,7 +95,7 @@ export interface Setup {
   readonly projects: PrivateNetwork;
   readonly peer: OwnPeer;
   readonly log: Log;
-  readonly router?: Router | undefined;
+  readonly router?: Router;
 }
 
 /** Adds the Docker containerizer if the agent looks for a daemon, and finds one. */

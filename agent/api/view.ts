@@ -50,7 +50,7 @@ export interface AgentView {
   readonly verbosity: Verbosity;
   readonly startedMs: number;
   /** What the caller may see; absent if it sees everything. */
-  readonly sees?: Sight | undefined;
+  readonly sees?: Sight;
 }
 
 export function filesRoot({ state, config }: AgentView): FilesRoot {

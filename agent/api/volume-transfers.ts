@@ -78,7 +78,7 @@ export class VolumeTransfers {
     return answer;
   }
 
-  #refusal(volume: VolumeName, { is_live }: { is_live?: boolean | undefined } = {}) {
+  #refusal(volume: VolumeName, { is_live }: { is_live?: boolean } = {}) {
     const state = this.#facts.stateOf(volume);
     if (state === "RECOVERING") return agentErrors.RECOVERING();
     if (state === "MISSING") return volumeErrors.VOLUME_MISSING(volume.persistenceId);

@@ -27,19 +27,19 @@ import {
 /** A mount's archive in the stored definition. Only an operator can read an uploaded index. */
 export interface StoredArchive {
   readonly file: RunFile;
-  readonly index?: Index | undefined;
+  readonly index?: Index;
 }
 
 export interface Choosing extends LocalFolder {
   /** The mount's path in the project. */
   readonly path: string;
-  readonly previous?: StoredArchive | undefined;
+  readonly previous?: StoredArchive;
   /** No container has used the volume. */
   readonly seeds: boolean;
   /** When the volume was seeded, at the latest. It stands in for a file's unknown digest. */
-  readonly seededMs?: number | undefined;
+  readonly seededMs?: number;
   /** The local paths of `x-rimrock.sync`. */
-  readonly synced?: readonly string[] | undefined;
+  readonly synced?: readonly string[];
   isReadOnly?(local: string): boolean;
 }
 
@@ -61,12 +61,12 @@ export type FileChanges = {
 
 export interface Chosen {
   /** Undefined if there is nothing to send. */
-  readonly files?: Listing | undefined;
+  readonly files?: Listing;
   /** Stays in the definition in place of `files`, so that the service keeps running. */
-  readonly unchanged?: StoredArchive | undefined;
-  readonly changes?: FileChanges | undefined;
+  readonly unchanged?: StoredArchive;
+  readonly changes?: FileChanges;
   /** An agent of format 14 keeps some of the files that are to be removed. */
-  readonly needsNewAgent?: boolean | undefined;
+  readonly needsNewAgent?: boolean;
 }
 
 /** For a mount in a volume. The error is a clause. */

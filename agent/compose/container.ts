@@ -14,7 +14,7 @@ import { type Mounts, secretNameOf } from "./mounts.ts";
 const SECURITY_LABEL = /^(?:apparmor|label)[:=]/;
 
 type ContainerFields = Pick<AppFile, "container" | "dockerDefaults" | "args"> & {
-  readonly build?: Build | undefined;
+  readonly build?: Build;
 };
 type Parameters = Docker["parameters"];
 

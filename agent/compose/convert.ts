@@ -35,7 +35,7 @@ const DEFINITION_FIELD = new RegExp(
 
 /** With the fields that the `rimrock` command resolves before it sends a definition. */
 type ServiceFile = AppFile & {
-  readonly build?: Build | undefined;
+  readonly build?: Build;
   readonly files?: Mounts["files"];
 };
 

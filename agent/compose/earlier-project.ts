@@ -38,7 +38,7 @@ interface Takeover {
   readonly id: string;
   readonly name: string;
   /** Of its service. A volume of an earlier release remembers none. */
-  readonly image?: string | undefined;
+  readonly image?: string;
 }
 
 /** A warning for each such project, with the commands that take its data over. */

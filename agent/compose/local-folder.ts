@@ -41,7 +41,7 @@ export const ARCHIVE_LIMIT = `${formatBytes(UPLOADED_BYTES)} in ${formatCount(UP
 
 export interface LocalEntry extends ArchiveEntry {
   /** Of a file. */
-  readonly read?: (() => Buffer) | undefined;
+  readonly read?: () => Buffer;
 }
 
 export type Listing = Index<LocalEntry>;

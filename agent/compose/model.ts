@@ -209,18 +209,18 @@ export interface Conversion extends Facts, Report {
   readonly name: string;
   readonly service: Service;
   /** Undefined if the image has not been built, or its registry cannot be read. */
-  readonly image?: ImageFacts | undefined;
+  readonly image?: ImageFacts;
 }
 
 export interface ChosenImage {
   /** By digest, if that is known. */
   readonly reference: string;
-  readonly facts?: ImageFacts | undefined;
+  readonly facts?: ImageFacts;
   /** The service whose `build` has yet to make it. */
-  readonly builder?: Service | undefined;
+  readonly builder?: Service;
   /** Set while only the local Docker has it. */
-  readonly local?: BuiltImage | undefined;
-  readonly isPulledAtStart?: boolean | undefined;
+  readonly local?: BuiltImage;
+  readonly isPulledAtStart?: boolean;
 }
 
 /** What an image's configuration adds to the file. */
@@ -241,8 +241,8 @@ export interface ProjectMount extends Chosen {
   readonly target: string;
   readonly isReadOnly: boolean;
   /** The shared volume that holds it. Default: each container gets a copy. */
-  readonly volume?: string | undefined;
-  readonly subPath?: string | undefined;
+  readonly volume?: string;
+  readonly subPath?: string;
   /** Where its files come from, and which of them some service may write to. */
   readonly local?: (LocalFolder & { isWritten(path: string): boolean }) | undefined;
 }

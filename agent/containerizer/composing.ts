@@ -131,7 +131,7 @@ export interface Composed extends WithSpare {
   /** The image functions of `mesos`. */
   readonly images?: Pick<ImagedContainerizer, "prune" | "fetchImage" | "support">;
   readonly capsCpus?: boolean;
-  readonly resolvers?: Resolvers | undefined;
+  readonly resolvers?: Resolvers;
   readonly devices?: DevicePool;
   /** Containers of `mesos` see all devices of the machine. */
   readonly isUnisolated?: boolean;

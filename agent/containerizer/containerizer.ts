@@ -150,9 +150,9 @@ export interface RootFileSystem {
   /** Default: the agent's. */
   readonly account?: Required<Account>;
   /** Starts the command. Default: the host's shell and util-linux do. */
-  readonly runtime?: OciRuntime | undefined;
+  readonly runtime?: OciRuntime;
   /** The name of a loaded profile. */
-  readonly appArmorProfile?: string | undefined;
+  readonly appArmorProfile?: string;
 }
 
 export interface ImageLayer {
@@ -180,18 +180,18 @@ export interface ContainerSpec {
   readonly sandboxDirectory: string;
   readonly limits: ResourceLimits;
   /** It runs on spare CPUs, and must yield to all other work. */
-  readonly isSpare?: true | undefined;
+  readonly isSpare?: true;
   /** Kills it after this long even if no agent runs, unless `terminate` came first. Not Docker. */
   readonly killAfterMs?: number;
   readonly group?: ContainerGroup;
   /** Set under strict isolation. A containerizer that cannot enforce it refuses the launch. */
-  readonly confinement?: Confinement | undefined;
+  readonly confinement?: Confinement;
   /** Default: the host's. */
   readonly hostname?: string;
   /** Default: the host's network. */
   readonly network?: NetworkSpec;
   /** Only `Resolvers` sets it. Default: the host's files. */
-  readonly resolver?: ResolverFiles | undefined;
+  readonly resolver?: ResolverFiles;
   readonly volumes?: readonly VolumeMount[];
   /** Its persistent volumes, which it sees at their paths in the work directory. */
   readonly agentFolders?: readonly AgentFolder[];
@@ -213,7 +213,7 @@ export interface ContainerSpec {
   readonly deviceCounts?: Readonly<Record<string, number>>;
   /** Only `DevicePool` sets these. `groupIds`: further supplementary groups. */
   readonly devices?: AssignedDevices;
-  readonly groupIds?: readonly number[] | undefined;
+  readonly groupIds?: readonly number[];
   readonly image?: ImageSpec;
   /** Built from `image`. Only `images/` sets it. */
   readonly root?: RootFileSystem;
@@ -244,7 +244,7 @@ export interface Launched {
   /** Sent to the framework as `data`. For Docker, the output of `docker inspect`. */
   readonly data?: Uint8Array;
   /** Sentences about its data, which a service shows for as long as the container runs. */
-  readonly warning?: string | undefined;
+  readonly warning?: string;
 }
 
 /** RUNNING: re-attached. ENDED: `wait` resolves at once. */
@@ -266,7 +266,7 @@ export interface Recovery {
 /** What a container's processes took in all. */
 export interface ContainerTotals {
   readonly cpuSeconds: number;
-  readonly memoryPeakBytes?: number | undefined;
+  readonly memoryPeakBytes?: number;
 }
 
 /** GPU: not a limit, but one of its GPUs has failed. */

@@ -5,14 +5,14 @@ import type { FileError } from "../system/types.ts";
 import type { ContainerId, ContainerSpec, RecoveredContainer } from "./containerizer.ts";
 
 export interface WithResolvers {
-  readonly resolvers?: Resolvers | undefined;
+  readonly resolvers?: Resolvers;
 }
 
 /** Each replaces the machine's. */
 export interface DnsSettings {
-  readonly servers?: readonly string[] | undefined;
-  readonly search?: readonly string[] | undefined;
-  readonly options?: readonly string[] | undefined;
+  readonly servers?: readonly string[];
+  readonly search?: readonly string[];
+  readonly options?: readonly string[];
 }
 
 /** A network of containers whose default route leads through this machine. */
@@ -21,7 +21,7 @@ export interface RoutedNetwork {
   readonly name: string;
   /** Where the container's queries come from, like "172.17.0.0/16" or "10.1.0.5/32". */
   readonly subnets: readonly string[];
-  readonly dns?: DnsSettings | undefined;
+  readonly dns?: DnsSettings;
   /** With Docker's `ndots:0`, an entry of the machine's /etc/hosts would hide a service. */
   readonly triesBareNamesFirst?: boolean;
 }

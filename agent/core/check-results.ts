@@ -20,7 +20,7 @@ export interface Observation {
 export interface Judgement {
   readonly results: CheckResults;
   readonly action: "NONE" | "REPORT" | "KILL";
-  readonly message?: string | undefined;
+  readonly message?: string;
 }
 
 export function emptyResults(task: mesos.TaskInfo): CheckResults {

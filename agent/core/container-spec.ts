@@ -40,7 +40,7 @@ export interface SpecFacts {
   /** Persistent volumes that appear elsewhere. */
   readonly volumes?: readonly VolumeMount[];
   readonly traceparent?: string;
-  readonly confinement?: Confinement | undefined;
+  readonly confinement?: Confinement;
   readonly isSpare?: boolean;
 }
 

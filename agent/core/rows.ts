@@ -28,7 +28,7 @@ interface AgentRow extends Row {
   /** When the master last answered, by the wall clock. Kept only for runs with `restart`. */
   readonly contactMs?: number;
   /** The number of the last DRAIN with `report_uploads`, until the next task. */
-  readonly reportsUploadsAfter?: string | undefined;
+  readonly reportsUploadsAfter?: string;
 }
 
 export interface FrameworkRow extends Row {
@@ -88,7 +88,7 @@ export type RunStage =
 export interface RunEnd {
   readonly termination: ContainerTermination;
   /** Absent: it ended by itself. */
-  readonly cause?: KillCause | undefined;
+  readonly cause?: KillCause;
 }
 
 /** See `restarts.ts`. */
@@ -98,9 +98,9 @@ export interface RestartState {
   /** Restarts since it last ran for a while, which lengthen the delay. */
   readonly streak: number;
   /** Why it was last restarted. */
-  readonly lastEnd?: string | undefined;
+  readonly lastEnd?: string;
   /** It has secrets, which this agent holds only in memory. */
-  readonly forgetsSecrets?: true | undefined;
+  readonly forgetsSecrets?: true;
   /** A kill has arrived, so it must not start again. */
   readonly isCancelled?: true;
 }
@@ -154,13 +154,13 @@ export interface RunRow extends Row, RunKey, SandboxIds, Launchable {
   /** Why clients cannot reach it at its published address. Empty: they can again. */
   readonly unreachable?: string;
   /** Sentences for the user. Empty: withdrawn. */
-  readonly warning?: string | undefined;
+  readonly warning?: string;
   /** Likewise, from the containerizer. */
   readonly launchWarning?: string;
   /** Set by its framework's last message. The readings are as last reported, one for each gauge. */
   readonly gauges?: { readonly list: readonly Gauge[] } & Required<GaugeResults>;
   /** Set if its framework has given it a restart policy. */
-  readonly restart?: RestartState | undefined;
+  readonly restart?: RestartState;
   /** Of a sidecar: when the explicit grace period ends, if its kill waits for the other tasks. */
   readonly deferredGraceEndsMs?: number;
   /** Its end has been reported, and it runs again unknown to the master (`stand-ins.ts`). */
@@ -261,7 +261,7 @@ interface ResourcesRow extends Row {
   /** The agent's whole total after the last operation: Resources as wire JSON. */
   readonly total: readonly string[];
   /** See `volume-records.ts`. */
-  readonly volumeRecords?: readonly VolumeRecord[] | undefined;
+  readonly volumeRecords?: readonly VolumeRecord[];
 }
 
 /** Names a persistent volume on its agent. */

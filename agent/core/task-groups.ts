@@ -12,10 +12,10 @@ const LAST_GRACE_MS = 2_000;
 export interface Kill {
   readonly cause: KillCause;
   /** An explicit grace period, which also shortens a kill in progress. */
-  readonly graceMs?: number | undefined;
+  readonly graceMs?: number;
   /** For a first kill without `graceMs`. Absent: the task's own. */
   readonly defaultGraceMs?: number;
-  readonly isPreemption?: boolean | undefined;
+  readonly isPreemption?: boolean;
 }
 
 /** A failure or a kill stops the rest of the group. The last success stops the sidecars. */

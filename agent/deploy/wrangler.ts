@@ -140,7 +140,7 @@ export function configurationFor(
 }
 
 interface Run {
-  readonly file?: string | undefined;
+  readonly file?: string;
   readonly environment: Readonly<Record<string, string>>;
   readonly input?: string;
   readonly echo?: (text: string) => void;

@@ -65,7 +65,7 @@ export interface ClusterOptions extends LocalAgents {
    * Runs with the control plane's inner URL, before the front door lets any caller in. Returns a
    * join token if the agents need one.
    */
-  readonly prepare?: ((url: string) => Promise<Secret | undefined>) | undefined;
+  readonly prepare?: (url: string) => Promise<Secret | undefined>;
   /** Cancels the build of the machines' image, so that the start fails. */
   readonly signal?: AbortSignal;
   /** Receives a line whenever a process dies. */

@@ -40,13 +40,13 @@ export interface ControlPlaneOptions {
   /** The bundled Worker. */
   readonly script: string;
   /** For the strict mode: the bundle that imports `script` as "./worker.mjs", and wraps it. */
-  readonly strictScript?: string | undefined;
+  readonly strictScript?: string;
   /** The bundled agent, for machines that install it from here. */
   readonly agentScript: string;
   /** Where its state lives. */
   readonly folder: string;
   /** Where Miniflare puts its scratch files, which it leaves behind when it is killed. */
-  readonly scratchFolder?: string | undefined;
+  readonly scratchFolder?: string;
   /** The Worker's variables, such as `RIMROCK_PORT`. */
   readonly variables: Readonly<Record<string, string>>;
   readonly logFile: string;

@@ -10,12 +10,12 @@ import type { AgentPorts } from "./port-blocks.ts";
 
 export interface LocalAgents {
   /** The port of the first agent's router; 0: the previous or any free one. Absent: no router. */
-  readonly router?: number | "DEFAULT" | undefined;
+  readonly router?: number | "DEFAULT";
   readonly agents: number;
   readonly containerizer: string;
   /** What each agent offers; its share of the machine when absent. `mem`: MB. */
-  readonly cpus?: number | undefined;
-  readonly mem?: number | undefined;
+  readonly cpus?: number;
+  readonly mem?: number;
   readonly openRealms: readonly Realm[];
 }
 
@@ -25,7 +25,7 @@ export interface LocalAgentOptions extends LocalAgents {
   /** From 1 to `agents`. */
   readonly number: number;
   /** Absent: the agent's default port, and its part of the usual range for tasks. */
-  readonly ports?: AgentPorts | undefined;
+  readonly ports?: AgentPorts;
   /** Set if the agent has a machine of its own. Each machine then runs a router. */
   readonly ip?: string;
 }

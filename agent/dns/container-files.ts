@@ -33,17 +33,17 @@ const NOTES_FILE = "notes.json";
 
 /** What the files are made from. Stored beside them, for the next agent process. */
 interface Notes {
-  readonly domain?: string | undefined;
-  readonly groupId?: string | undefined;
+  readonly domain?: string;
+  readonly groupId?: string;
   /** Absent: the host's network. */
-  readonly network?: RoutedNetwork | undefined;
+  readonly network?: RoutedNetwork;
   /** It has no image, so the files cover the machine's own. */
-  readonly seesHost?: boolean | undefined;
+  readonly seesHost?: boolean;
   /** Docker lets a container edit its file. */
-  readonly isReadOnly?: boolean | undefined;
+  readonly isReadOnly?: boolean;
   /** The task's own, which replace the machine's. */
-  readonly search?: readonly string[] | undefined;
-  readonly options?: readonly string[] | undefined;
+  readonly search?: readonly string[];
+  readonly options?: readonly string[];
 }
 
 interface Container {

@@ -26,7 +26,7 @@ export interface ProjectNames {
   /** The services in other segments. */
   readonly hidden?: readonly string[];
   /** No other name exists for them. */
-  readonly isInternal?: boolean | undefined;
+  readonly isInternal?: boolean;
 }
 
 export interface TaskSettings {

@@ -30,7 +30,7 @@ export interface Records {
   readonly targets?: readonly Target[];
   readonly text?: string;
   /** The full name for a short one. */
-  readonly alias?: string | undefined;
+  readonly alias?: string;
 }
 
 interface Target {

@@ -36,7 +36,7 @@ interface Unsettled {
   waiting?:
     | { readonly verb: Verb; readonly order: StartOrder; readonly sinceMs: number }
     | undefined;
-  running?: Verb | undefined;
+  running?: Verb;
   /** `listings`: how many had begun by then. */
   ended?: { readonly verb: Verb; readonly listings: number };
   isListed: boolean;

@@ -11,7 +11,7 @@ export interface ShellCommand {
   readonly script: string;
   readonly variables: Readonly<Record<string, string>>;
   /** The content of the file that RIMROCK_USER_DATA names while the command runs. */
-  readonly userData?: string | undefined;
+  readonly userData?: string;
   /** Whether the standard output is the result, so that all of it is needed. */
   readonly isQuery: boolean;
   /** Kills the command's process group. Its reason is a clause. */

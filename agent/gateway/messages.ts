@@ -33,7 +33,7 @@ export interface Settings extends TaskSettings {
   /** The agent's program, which uninstalling removes. */
   readonly agentFile?: string;
   /** For `--die-with-parent`. The identity is absent if the agent cannot see its parent. */
-  readonly parent?: { readonly identity?: ProcessIdentity | undefined } | false;
+  readonly parent?: { readonly identity?: ProcessIdentity } | false;
 }
 
 /** What it leaves out stays as it is. */

@@ -41,7 +41,7 @@ interface Count {
 export interface Fault {
   readonly code: RequestFault;
   /** Absent if nearly all requests fail. */
-  readonly extent?: FaultExtent | undefined;
+  readonly extent?: FaultExtent;
 }
 
 /** A service's recent requests. */
@@ -50,7 +50,7 @@ export interface Window {
   readonly counts: readonly Count[];
   /** As of the last sample. */
   readonly waiting: number;
-  readonly fault?: Fault | undefined;
+  readonly fault?: Fault;
 }
 
 /** Call it every few seconds. `sample`: undefined if there was no request. */

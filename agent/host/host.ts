@@ -24,7 +24,7 @@ export interface HostPorts {
   readonly runtime: Runtime;
   readonly transport: Transport;
   readonly usage?: UsageSource;
-  readonly spare?: SpareSource | undefined;
+  readonly spare?: SpareSource;
   readonly endpoints?: EndpointFollower;
   /** Writes all of the batch's Changes or none. A batch may have no Changes. */
   commit(batch: Batch): Result<void, CommitError>;

@@ -67,7 +67,7 @@ export interface LinkRequest<V extends Verb> {
   readonly message: Messages[(typeof exchanges)[V][0]];
   readonly timeoutMs: number;
   /** Takes the commands that a socket brings while the poll goes on standing. */
-  readonly onPush?: ((pushed: link.PollResponse) => void) | undefined;
+  readonly onPush?: (pushed: link.PollResponse) => void;
 }
 
 export type LinkAnswer<V extends Verb> = Result<Messages[(typeof exchanges)[V][1]], LinkError>;

@@ -17,7 +17,7 @@ import { proxyFor, proxyShown } from "./proxy.ts";
 
 export interface OutwardOptions {
   /** PEM. Trusted in addition to the public authorities and the host's. */
-  readonly certificates?: string | undefined;
+  readonly certificates?: string;
   readonly keepAlive: boolean;
 }
 

@@ -16,7 +16,7 @@ export interface ConnectOptions extends RequestOptions {
 interface SendOptions extends ConnectOptions {
   /** Must match the URL's protocol. It makes the connection, with TLS if needed. */
   readonly agent: Agent;
-  readonly body?: string | Uint8Array | Readable | undefined;
+  readonly body?: string | Uint8Array | Readable;
   /** Whether the request may arrive twice. A streamed body cannot be repeated. */
   readonly isRepeatable: boolean;
   readonly onAttempt?: (sent: ClientRequest) => void;

@@ -47,7 +47,7 @@ export class CertificateExchange {
   readonly #fileName: string;
   readonly #newest = new Map<string, Certificate>();
   /** By address. */
-  #peers = new Map<string, { tag?: string | undefined; reachedMs: number }>();
+  #peers = new Map<string, { tag?: string; reachedMs: number }>();
   #isPublished = false;
   #hasStarted = false;
 

@@ -22,7 +22,7 @@ interface Parts {
   readonly state: AgentState;
   readonly endpoints: EndpointCopy;
   readonly work: { readonly path: string };
-  readonly router?: object | undefined;
+  readonly router?: object;
   submit(input: Input): void;
 }
 

@@ -25,9 +25,9 @@ interface Need {
 /** What one rule admits. An absent field matches everything. */
 interface Opening {
   /** Like "80,443", "31000:32000" or "31000-32000". */
-  readonly ports?: string | undefined;
-  readonly protocol?: string | undefined;
-  readonly device?: string | undefined;
+  readonly ports?: string;
+  readonly protocol?: string;
+  readonly device?: string;
 }
 
 interface Firewall {

@@ -33,9 +33,9 @@ export interface MonitorOptions {
 
 interface Watched extends GpuState {
   /** Since its last bad one. */
-  readonly goodPolls?: number | undefined;
+  readonly goodPolls?: number;
   /** It did not respond in the last poll, although another GPU did. */
-  readonly isSuspect?: boolean | undefined;
+  readonly isSuspect?: boolean;
 }
 
 export class GpuMonitor {

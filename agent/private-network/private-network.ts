@@ -47,12 +47,12 @@ interface Joined {
   /** Outdated endpoints list a restarted instance as ready. */
   isRestarting?: boolean;
   /** What its rules say. Undefined: unknown. */
-  written?: Project | undefined;
-  guardedDevice?: string | undefined;
+  written?: Project;
+  guardedDevice?: string;
   /** The addresses that its guard admits. Undefined: unknown. */
-  admitted?: string | undefined;
+  admitted?: string;
   /** A clause, while its rules or its guard are outdated. */
-  problem?: string | undefined;
+  problem?: string;
 }
 
 interface Options {

@@ -12,9 +12,9 @@ import { type Listed, UNKNOWN } from "../endpoints/copy.ts";
 
 export interface Known extends PeerMember {
   /** It is not ready, whatever the endpoints say. */
-  readonly isDown?: boolean | undefined;
+  readonly isDown?: boolean;
   /** Of the link to its machine. */
-  readonly link?: ProbeState | undefined;
+  readonly link?: ProbeState;
 }
 type Viewer = PeerMember & Pick<Membership, "links">;
 
@@ -41,7 +41,7 @@ interface Target {
   readonly service: string;
   /** Tells the instance's address from the service's others. It outlasts the instance. */
   readonly place?: string;
-  readonly instance?: string | undefined;
+  readonly instance?: string;
 }
 
 /**

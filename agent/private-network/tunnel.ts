@@ -19,9 +19,9 @@ interface Tracked {
   /** Undefined until the device has been read. */
   state?: LinkState;
   /** On the monotonic clock. Undefined: it has a session. */
-  withoutSessionMs?: number | undefined;
+  withoutSessionMs?: number;
   /** On the wall clock: its last handshake, and when it was found dead or first read. */
-  handshakeMs?: number | undefined;
+  handshakeMs?: number;
   deadMs?: number;
   isRelayed?: boolean;
 }

@@ -30,7 +30,7 @@ export function joinedJson(definitions: readonly Definition[]): string {
 export async function resolveDefinitions(
   context: LocalContext,
   definitions: readonly WrittenDefinition[],
-  { kind, ...options }: PublishOptions & { readonly kind?: DefinitionKind | undefined },
+  { kind, ...options }: PublishOptions & { readonly kind?: DefinitionKind },
 ): Promise<readonly Definition[]> {
   const pending: LocalContent[] = [];
   const read = definitions.map(({ source, value, folder }) => {

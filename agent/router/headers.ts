@@ -38,7 +38,7 @@ const CACHING = ["cache-control", "expires", "cdn-cache-control", "cloudflare-cd
 
 /** The proxies that the operator has named, and the further headers that they write. */
 export interface NamedProxies {
-  addresses?: BlockList | undefined;
+  addresses?: BlockList;
   headers?: readonly string[];
 }
 

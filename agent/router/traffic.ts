@@ -15,12 +15,12 @@ const UNSUPPORTED = [501, 505];
 
 /** What all failed requests have in common. */
 export interface Origin {
-  readonly client?: string | undefined;
+  readonly client?: string;
   /** Only if it may be a broken URL: not the home page, and another one was the last to work. */
-  readonly path?: string | undefined;
+  readonly path?: string;
   /** The instance that they went to. The router knows its address, and the agent gets its ID. */
-  readonly address?: string | undefined;
-  readonly instanceId?: string | undefined;
+  readonly address?: string;
+  readonly instanceId?: string;
 }
 
 export function commonTo(a: Origin, b: Origin): Origin {
@@ -44,7 +44,7 @@ export interface TrafficSample {
   readonly waiting: number;
   readonly hasInstances: boolean;
   /** Absent without failures. */
-  readonly origin?: Origin | undefined;
+  readonly origin?: Origin;
 }
 
 export class Traffic {

@@ -14,21 +14,21 @@ export interface Target {
 }
 
 export interface HttpCheck {
-  readonly target?: Target | undefined;
+  readonly target?: Target;
   readonly type: "HTTP";
   readonly scheme: "http" | "https";
   readonly host: string;
   readonly port: number;
   readonly path: string;
   /** They replace the defaults, and earlier ones of the same name. */
-  readonly headers?: readonly CheckHeader[] | undefined;
+  readonly headers?: readonly CheckHeader[];
   /** Takes the first answer even if it is a redirect, or an interim one that nothing follows. */
   readonly takesFirstAnswer?: boolean;
   readonly keepsContent?: boolean;
 }
 
 export interface TcpCheck {
-  readonly target?: Target | undefined;
+  readonly target?: Target;
   readonly type: "TCP";
   readonly host: string;
   readonly port: number;

@@ -14,7 +14,7 @@ const PORTS_NAMED = 5;
 export function withListeningPorts(
   result: CheckResult,
   port: number,
-  { task, pid }: { readonly task: mesos.TaskInfo; readonly pid?: number | undefined },
+  { task, pid }: { readonly task: mesos.TaskInfo; readonly pid?: number },
 ): CheckResult {
   if (!("why" in result) || !result.why?.startsWith(REFUSED)) return result;
   if (pid === undefined || !hasOtherNetwork(pid)) return result;

@@ -48,7 +48,7 @@ interface Surroundings {
   readonly transport: Transport;
   readonly timing: ClockOptions;
   readonly input: string;
-  readonly commands?: readonly Command[] | undefined;
+  readonly commands?: readonly Command[];
 }
 
 interface Outcome {

@@ -25,7 +25,7 @@ export type UpgradeRecord =
   | {
       readonly state: "ON_TRIAL";
       readonly guard: ProcessIdentity | undefined;
-      readonly candidate?: ProcessIdentity | undefined;
+      readonly candidate?: ProcessIdentity;
     }
   | { readonly state: "FAILED"; readonly why: string };
 

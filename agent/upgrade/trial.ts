@@ -31,7 +31,7 @@ export interface UpgradeContext {
   /** Why this machine does not upgrade, as a clause. */
   readonly obstacle: string | undefined;
   /** What the operator should do after an upgrade. */
-  readonly warning?: string | undefined;
+  readonly warning?: string;
   readonly log: Log;
 }
 

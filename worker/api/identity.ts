@@ -31,20 +31,20 @@ export interface Identity {
   readonly roles?: readonly string[];
   readonly proof?: Proof;
   /** The access lists that bind the caller. The master adds them when it admits a call. */
-  readonly acls?: Acls | undefined;
+  readonly acls?: Acls;
   /** For a built-in framework, the master adds the usable secrets, unless all are. */
-  readonly secrets?: readonly SecretGrant[] | undefined;
+  readonly secrets?: readonly SecretGrant[];
   /** For a built-in framework, the master adds what binds tenants, if the cluster is strict. */
-  readonly strict?: Confinement | undefined;
+  readonly strict?: Confinement;
   /**
    * For a built-in framework, the master adds the connected agent of a machine's key. Without
    * authentication, agents have no keys, and `*` lets the caller name its agent.
    */
-  readonly agentId?: string | undefined;
+  readonly agentId?: string;
   /** Set for an operator as the author of a definition that a tenant has created. */
   readonly actsForTenant?: true;
   /** That tenant's principal. Absent in definitions that an earlier release has saved. */
-  readonly tenant?: string | undefined;
+  readonly tenant?: string;
 }
 
 /** Strict isolation confines everyone but operators, so also anonymous callers. */

@@ -75,11 +75,7 @@ export const roleErrors = withStatus(400, {
 export const policyErrors = withStatus(400, {
   POLICY_SETTING_INVALID: ({ field, problem }: { field: string; problem: string }) =>
     `The policy's ${field} ${problem}.`,
-  POLICY_UNKNOWN: (error: {
-    policy: string;
-    known: readonly string[];
-    meant?: string | undefined;
-  }) => {
+  POLICY_UNKNOWN: (error: { policy: string; known: readonly string[]; meant?: string }) => {
     const { policy, known, meant } = error;
     const hint = meant === undefined ? "" : ` Did you mean '${meant}'?`;
     return `There is no allocation policy '${policy}'.${hint} Valid policies: ${known.join(", ")}.`;

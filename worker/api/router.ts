@@ -29,7 +29,7 @@ export interface OtherMethods<E extends Env> {
   /** Hono passes a HEAD request to the handler of GET. */
   readonly servesHead: boolean;
   /** Without it, later routes get the request. */
-  readonly refuse?: Serve<E> | undefined;
+  readonly refuse?: Serve<E>;
 }
 
 export function addPath<E extends Env>(

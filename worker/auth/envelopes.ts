@@ -5,7 +5,7 @@ import type { Keys } from "./keys.ts";
 import type { SignOn } from "./sign-on.ts";
 
 /** A token, or a password with its principal. It is verified anew in each request. */
-type Credential = { readonly secret: string; readonly principal?: string | undefined };
+type Credential = { readonly secret: string; readonly principal?: string };
 
 export interface Envelopes {
   session: Credential;

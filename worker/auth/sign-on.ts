@@ -21,7 +21,7 @@ export interface SignOn {
   readonly staleMs: number;
   /** No refresh extends the session beyond this time. */
   readonly endsMs: number;
-  readonly refreshToken?: string | undefined;
+  readonly refreshToken?: string;
   /** Why it has ended. Only one of a browser's requests hears that from the provider. */
   readonly ended?: string;
 }

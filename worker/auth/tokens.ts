@@ -27,7 +27,7 @@ export interface TokenClaims {
   readonly principal: string;
   /** The id of the credential's row in the master. */
   readonly id: string;
-  readonly expiresMs?: number | undefined;
+  readonly expiresMs?: number;
 }
 
 export async function signToken(keys: Keys, claims: TokenClaims): Promise<Secret> {

@@ -23,7 +23,7 @@ export interface Header {
   /** ISO 8601. */
   readonly created: string;
   /** Turns the passphrase into the key. Absent if the file is not encrypted. */
-  readonly salt?: string | undefined;
+  readonly salt?: string;
 }
 
 export type Part =
@@ -36,7 +36,7 @@ export type Part =
 export interface Link {
   /** The digest of the line before; "" for the header. */
   readonly previous: string;
-  readonly key?: Uint8Array | undefined;
+  readonly key?: Uint8Array;
 }
 
 const LINE = /^\{"sha256":"([0-9a-f]{64})","part":(.*)\}$/s;

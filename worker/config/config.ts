@@ -24,7 +24,7 @@ export interface Config {
   readonly hookReach: HookReach;
   /** The valid root secrets, newest first. */
   readonly secrets: readonly Secret[];
-  readonly bucket?: BucketSettings | undefined;
+  readonly bucket?: BucketSettings;
   /** Infinity: no limit. */
   readonly uploadLimitBytes: number;
   /** The secret that authenticates the local front door, if there is one. */

@@ -19,7 +19,7 @@ export interface BucketSettings {
   readonly keyId: string;
   readonly secret: Secret;
   /** Undefined: what the host name implies, or else us-east-1. */
-  readonly region?: string | undefined;
+  readonly region?: string;
   readonly tailBytes: number;
 }
 

@@ -24,8 +24,8 @@ import type { HistoryDatabase, Outcome } from "./database.ts";
 export interface PagePart {
   readonly events: readonly HistoryEvent[];
   /** The last place that was looked at, if the search ended early. */
-  readonly stoppedAt?: HistoryPlace | undefined;
-  readonly oldest?: Time | undefined;
+  readonly stoppedAt?: HistoryPlace;
+  readonly oldest?: Time;
 }
 
 export interface OutboxPart extends PagePart {

@@ -12,7 +12,7 @@ interface Condition {
   readonly begins: Types;
   readonly ends: Types;
   /** Keeps its alert apart from that of another condition of the same agent or service. */
-  readonly kind?: string | undefined;
+  readonly kind?: string;
 }
 
 const ALERTS: readonly Alert[] = Object.values(ALERT_EVENTS);

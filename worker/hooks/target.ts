@@ -9,7 +9,7 @@ export interface Receiver {
   readonly url: string;
   readonly format: HookFormat;
   /** Only for PagerDuty. */
-  readonly routingKey?: string | undefined;
+  readonly routingKey?: string;
 }
 
 export interface HookTarget extends Receiver {

@@ -92,16 +92,16 @@ import { Tickets } from "./tickets.ts";
 export interface AppOptions extends EntranceOptions {
   /** For `/version`. */
   readonly version: string;
-  readonly build?: BuildFacts | undefined;
-  readonly hookNetwork?: HookNetwork | undefined;
-  readonly bucket?: Bucket | undefined;
-  readonly blobs?: BlobBucket | undefined;
-  readonly uploadLimitBytes?: number | undefined;
+  readonly build?: BuildFacts;
+  readonly hookNetwork?: HookNetwork;
+  readonly bucket?: Bucket;
+  readonly blobs?: BlobBucket;
+  readonly uploadLimitBytes?: number;
   /** The key of this machine's front door, if there is one. */
-  readonly frontDoorKey?: string | undefined;
-  readonly assets?: Assets | undefined;
-  readonly probeObjects?: ProbeObjects | undefined;
-  readonly database?: HistoryDatabase | undefined;
+  readonly frontDoorKey?: string;
+  readonly assets?: Assets;
+  readonly probeObjects?: ProbeObjects;
+  readonly database?: HistoryDatabase;
   /** The request IDs, memory budget and its timers. Default: the platform's. */
   readonly runtime?: Runtime;
   /** Default: the console. */

@@ -34,7 +34,7 @@ type Hours = Map<number, Map<Cause, Tally>>;
 
 export interface StoredLedger {
   readonly sinceMs: number;
-  readonly run?: number | undefined;
+  readonly run?: number;
   /** By hours since 1970. */
   readonly hours: Hours;
 }

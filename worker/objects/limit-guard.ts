@@ -44,7 +44,7 @@ export interface LimitGuardNote {
   savedMs: number;
   countAtMs: number;
   /** When a check before a framework's removal last passed, unless one has failed since. */
-  reachableMs?: number | undefined;
+  reachableMs?: number;
 }
 
 export interface LimitGuardPorts {

@@ -33,7 +33,7 @@ export interface OperationFacts {
   readonly principal?: string;
   readonly agentCapabilities: readonly mesos.AgentInfoCapabilityType[];
   /** The agent's fleet, if that deletes the machine when it stops. */
-  readonly temporaryIn?: string | undefined;
+  readonly temporaryIn?: string;
   /** The agent's total. */
   readonly total: Resources;
   /** Used by tasks and executors on the agent; offers do not count. */

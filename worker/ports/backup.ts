@@ -19,7 +19,7 @@ export interface StoreLife {
   readonly validFromMs: number;
   readonly audit: Omit<AuditRow, "seq">;
   /** The bookmark that undoes the latest restore. */
-  readonly undo?: string | undefined;
+  readonly undo?: string;
   /** Tables that wait in the directory until the restored store has taken them. */
   readonly carried?: { readonly tables: readonly TableName[]; readonly parts: number } | undefined;
 }

@@ -20,7 +20,7 @@ export interface Delivered {
   /** An older master would take an audit entry for an event. */
   readonly takesAudit?: true;
   /** The call of an `EarlyCall` that the master has applied since the previous exchange. */
-  readonly applied?: scheduler.Call | undefined;
+  readonly applied?: scheduler.Call;
 }
 
 /**
@@ -38,7 +38,7 @@ export type News = Announcement | { readonly audit: AuditedCommand };
 export interface AuthoredCall {
   readonly call: scheduler.Call;
   /** One per operation of an ACCEPT, or per entry of `claims`, `every_agent` and `demand`. */
-  readonly authors?: readonly Author[] | undefined;
+  readonly authors?: readonly Author[];
 }
 
 /** The framework's half. */
@@ -88,7 +88,7 @@ export interface FrameworkRecord {
   readonly space: string;
   readonly key: string;
   /** Absent: the key is deleted. */
-  readonly text?: string | undefined;
+  readonly text?: string;
   readonly continues?: true;
 }
 
@@ -99,7 +99,7 @@ export interface EndpointRead {
   /** An agent needs the whole table. */
   readonly wantsAll: boolean;
   /** How many of its agents follow them. Older relays do not say. */
-  readonly agents?: number | undefined;
+  readonly agents?: number;
 }
 
 export interface EndpointNews {

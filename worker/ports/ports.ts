@@ -35,7 +35,7 @@ export type Applied =
 
 /** The last event before a read began. Masters of older releases do not say. */
 export interface ReadAt {
-  readonly cursor?: EventCursor | undefined;
+  readonly cursor?: EventCursor;
 }
 
 export type ShortRead = master.Response & ReadAt;
@@ -68,7 +68,7 @@ export interface SizedCall {
   readonly call: scheduler.Call;
   readonly bytes: number;
   /** Instead of the batch's. */
-  readonly streamId?: StreamId | undefined;
+  readonly streamId?: StreamId;
 }
 
 /** The JSON documents, by path. */
@@ -82,14 +82,14 @@ export interface RefusedRead {
 /** The agent's relay, for a call that the agent has to authorize too. */
 export interface RestrictedRelay {
   readonly relayId: RelayId;
-  readonly rights?: link.CallerRights | undefined;
+  readonly rights?: link.CallerRights;
   /** An agent of an earlier release ignores it, and so still serves a viewer the logs. */
-  readonly isViewer?: boolean | undefined;
+  readonly isViewer?: boolean;
 }
 
 export interface StreamRequest {
   /** Absent: from now on. */
-  readonly after?: GivenCursor | undefined;
+  readonly after?: GivenCursor;
   readonly filter: EventFilter;
 }
 
@@ -201,7 +201,7 @@ export type PollAnswer =
   | {
       readonly type: "COMMANDS";
       readonly commands: readonly link.Command[];
-      readonly endpoints?: link.EndpointChanges | undefined;
+      readonly endpoints?: link.EndpointChanges;
     }
   | LinkRefusal;
 export type LinkAnswer = { readonly type: "DONE" } | LinkRefusal;
@@ -252,9 +252,9 @@ export type AgentAnswers = readonly (readonly [agentId: AgentId, json: string])[
 /** What the edge knows at an upgrade. It sees none of the socket's messages. */
 export interface SocketGrant {
   /** The machine's verified key, and the end of its token. Absent in an open realm. */
-  readonly keyId?: string | undefined;
-  readonly expiresMs?: number | undefined;
-  readonly outputTailBytes?: number | undefined;
+  readonly keyId?: string;
+  readonly expiresMs?: number;
+  readonly outputTailBytes?: number;
 }
 
 export interface RelayPort extends MeterPort {
@@ -323,7 +323,7 @@ export interface Listing {
   readonly clusters: readonly ClusterEntry[];
   readonly issuers: readonly IssuerEntry[];
   /** Deleted clusters whose objects may still hold data. */
-  readonly deleting?: readonly ClusterEntry[] | undefined;
+  readonly deleting?: readonly ClusterEntry[];
 }
 
 export interface ClusterEntry {
@@ -357,7 +357,7 @@ export interface Deployment {
   /** `id` must come from the directory: the first call to an object creates it. */
   cluster(id: string): Cluster;
   /** Absent: the edge hashes passwords itself. */
-  readonly hashPassword?: ((password: Secret, salt?: string) => Promise<PasswordHash>) | undefined;
+  readonly hashPassword?: (password: Secret, salt?: string) => Promise<PasswordHash>;
   /** Counts a request for `rimrock cost`. */
   readonly meter?: (request: Request) => MeteredRequest;
 }

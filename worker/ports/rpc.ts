@@ -105,7 +105,7 @@ export interface SocketRequest {
 export interface RelayObjectCall {
   readonly relayId: RelayId;
   readonly agentId: AgentId;
-  readonly proof?: Proof | undefined;
+  readonly proof?: Proof;
   /** A Command.Call as JSON text. */
   readonly call: string;
 }

@@ -7,9 +7,9 @@ export const REQUEST_ID_HEADER = "X-Request-Id";
 export const ERROR_CODE_HEADER = "Rimrock-Error";
 
 export interface Traced {
-  readonly requestId?: string | undefined;
+  readonly requestId?: string;
   /** As `parseTraceparent` returns it. */
-  readonly traceparent?: string | undefined;
+  readonly traceparent?: string;
 }
 
 /** Version, trace id, parent id and flags. Later versions may append more. */

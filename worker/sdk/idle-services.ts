@@ -16,8 +16,8 @@ const NAMED_MAX = 3;
 const NOISE = 0.05;
 
 export interface ServiceFilter {
-  readonly role?: string | undefined;
-  readonly agent?: string | undefined;
+  readonly role?: string;
+  readonly agent?: string;
 }
 
 export interface Load {

@@ -59,7 +59,7 @@ export function runVariables(
   instance: {
     readonly runId: string;
     readonly number: number;
-    readonly parameter?: string | undefined;
+    readonly parameter?: string;
   },
 ): Readonly<Record<string, string>> {
   const { runId, number, parameter } = instance;

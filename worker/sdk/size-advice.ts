@@ -41,7 +41,7 @@ export type SizedTask = Pick<ListedTask, (typeof FIELDS)[number]>;
 /** For one kind of task: a service or run, or one task of a pod or group. Memory is in MB. */
 export interface SizeAdvice {
   /** Its name within the pod or group. */
-  readonly part?: string | undefined;
+  readonly part?: string;
   readonly requested: Size;
   /** The highest of any task. */
   readonly peak: Size;
@@ -51,14 +51,14 @@ export interface SizeAdvice {
   /** Only the resources that could be smaller. */
   readonly suggested: Size;
   /** Why the measurements do not support a suggestion. */
-  readonly withheld?: string | undefined;
+  readonly withheld?: string;
 }
 
 interface Evidence {
   readonly partOf: (task: SizedTask) => string;
   readonly leastMs: number;
   /** Why there is no suggestion, however long the tasks were measured. */
-  readonly withheld?: string | undefined;
+  readonly withheld?: string;
 }
 
 const TOO_MANY = `more than ${formatCount(TASKS_MAX, "task")} to compare`;

@@ -27,7 +27,7 @@ interface TableOptions<R, K> {
   readonly keyOf: (row: R) => K;
   readonly record: Recorder;
   /** Returns an equal row that takes less memory, which the table keeps instead. */
-  readonly lean?: ((row: R, before: R | undefined) => R) | undefined;
+  readonly lean?: (row: R, before: R | undefined) => R;
 }
 
 export class Table<R extends Row, K extends string = string> {

@@ -77,7 +77,7 @@ ${TASK_HELP}`,
 /** The size and the variables that -t gives a command. Fails if -it has no terminal to read. */
 export function terminalOf(
   { keyboard, environment: { TERM } }: CommandContext,
-  flags: { readonly interactive?: boolean | undefined; readonly tty?: boolean | undefined },
+  flags: { readonly interactive?: boolean; readonly tty?: boolean },
 ): { readonly size?: WindowSize; readonly variables: Readonly<Record<string, string>> } {
   if (!flags.tty) return { variables: {} };
   if (flags.interactive && !keyboard.isTerminal) {

@@ -118,7 +118,7 @@ function plainRole(role: Roles[number]) {
 
 type PlainRole = ReturnType<typeof plainRole>;
 
-function guaranteesText(role: { guarantees?: Amounts; lends?: boolean | undefined }): string {
+function guaranteesText(role: { guarantees?: Amounts; lends?: boolean }): string {
   return `${amountsText(role.guarantees)}${role.lends ? " (lent when unused)" : ""}`;
 }
 

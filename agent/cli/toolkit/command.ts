@@ -110,12 +110,12 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** The global flags that, besides --master, choose the cluster and the credentials. */
 export interface GlobalValues {
-  readonly context?: string | undefined;
-  readonly cluster?: string | undefined;
-  readonly tokenFile?: string | undefined;
+  readonly context?: string;
+  readonly cluster?: string;
+  readonly tokenFile?: string;
   readonly headers: readonly string[];
   /** Path of a file with certificates. */
-  readonly ca?: string | undefined;
+  readonly ca?: string;
 }
 
 export interface CommandContext {
@@ -127,13 +127,13 @@ export interface CommandContext {
     readonly source: "flag" | "environment" | "context" | "default";
   };
   /** Set if the credentials come from a stored context. */
-  readonly contextName?: string | undefined;
+  readonly contextName?: string;
   readonly globals: GlobalValues;
   readonly json: boolean;
   /** The `-o` of a list. */
-  readonly output?: Output | undefined;
+  readonly output?: Output;
   /** Set by `describe`: a list prints only the item with this name. */
-  readonly onlyNamed?: string | undefined;
+  readonly onlyNamed?: string;
   readonly operands: OperandValues;
   /** Adds the credentials and headers to requests for the master's origin. */
   readonly transport: Transport;

@@ -23,9 +23,9 @@ export interface Scope {
   /** Like "rimrock-tasks.scope". */
   readonly unit: string;
   /** Thousandths of CPUs, which become the weight against the machine's other programs. */
-  readonly cpus?: number | undefined;
+  readonly cpus?: number;
   /** Default: chosen by the agent's own slice. */
-  readonly slice?: string | undefined;
+  readonly slice?: string;
   readonly log?: (line: string) => void;
 }
 

@@ -45,12 +45,12 @@ const OWN_DRIVER = "RIMROCK_GPU_DRIVER_IN_IMAGE";
 
 export interface GpuState extends GpuDevice {
   /** A clause. Set while the GPU is withdrawn. */
-  readonly failure?: string | undefined;
+  readonly failure?: string;
   /** It cannot compute, so its container must stop. Otherwise its state is only unknown. */
-  readonly isBroken?: boolean | undefined;
-  readonly utilization?: number | undefined;
+  readonly isBroken?: boolean;
+  readonly utilization?: number;
   /** MiB. */
-  readonly memoryUsed?: number | undefined;
+  readonly memoryUsed?: number;
 }
 
 export interface PoolOptions {

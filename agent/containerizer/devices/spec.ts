@@ -7,10 +7,10 @@ export interface GpuDevice {
   /** The number in its device file's name. */
   readonly minor: number;
   /** Like "GPU-5c2a…", if the driver reports one. */
-  readonly uuid?: string | undefined;
-  readonly model?: string | undefined;
+  readonly uuid?: string;
+  readonly model?: string;
   /** MiB. */
-  readonly memory?: number | undefined;
+  readonly memory?: number;
   /** The device files needed to use it; `name` is relative to /dev. */
   readonly files: readonly { readonly name: string; readonly path: string }[];
 }
@@ -27,21 +27,21 @@ export interface DeviceKind {
 
 export interface DeviceNode {
   readonly path: string;
-  readonly hostPath?: string | undefined;
-  readonly type?: string | undefined;
-  readonly major?: number | undefined;
-  readonly minor?: number | undefined;
-  readonly fileMode?: number | undefined;
+  readonly hostPath?: string;
+  readonly type?: string;
+  readonly major?: number;
+  readonly minor?: number;
+  readonly fileMode?: number;
   /** Some of the letters "rwm". */
-  readonly permissions?: string | undefined;
-  readonly uid?: number | undefined;
-  readonly gid?: number | undefined;
+  readonly permissions?: string;
+  readonly uid?: number;
+  readonly gid?: number;
 }
 
 export interface DeviceMount {
   readonly hostPath: string;
   readonly containerPath: string;
-  readonly type?: string | undefined;
+  readonly type?: string;
   readonly options: readonly string[];
 }
 
@@ -52,7 +52,7 @@ export interface DeviceHook {
   readonly args: readonly string[];
   readonly env: readonly string[];
   /** Seconds. */
-  readonly timeout?: number | undefined;
+  readonly timeout?: number;
 }
 
 /** CDI's `containerEdits`. */

@@ -29,7 +29,7 @@ export interface CredentialSource {
   /** A path, or the file's JSON itself; undefined: `$DOCKER_CONFIG` or `~/.docker`. */
   readonly config: string | undefined;
   /** The JSON of the task's `docker.config`, which is preferred to `config` and names no helper. */
-  readonly own?: string | undefined;
+  readonly own?: string;
   readonly sandboxDirectory?: string;
 }
 

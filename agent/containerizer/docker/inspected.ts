@@ -84,7 +84,7 @@ export const EXIT_CODE_KILLED = 128 + SIGKILL;
  */
 export function terminationOf(
   found: Inspected,
-  why: { readonly destroyed: boolean; readonly limitation?: Limitation | undefined },
+  why: { readonly destroyed: boolean; readonly limitation?: Limitation },
 ): ContainerTermination {
   const { exitCode, error, status } = found;
   const { destroyed, limitation } = why;

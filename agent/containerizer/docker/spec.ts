@@ -37,7 +37,7 @@ export interface DockerSpec {
   /** As the task names it: a name with a tag or a digest. */
   readonly image: string;
   /** The task's registry credentials: JSON as `docker login` writes it. */
-  readonly credentials?: string | undefined;
+  readonly credentials?: string;
   /** Pulled even when this machine has it. */
   readonly forcePull: boolean;
   /** The task has run in this sandbox before, so it may have left symlinks there. */

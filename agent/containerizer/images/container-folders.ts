@@ -51,14 +51,14 @@ interface RootRecord {
   readonly workingDirectory: string;
   readonly user: string;
   readonly env: readonly string[];
-  readonly stopSignal?: string | undefined;
+  readonly stopSignal?: string;
   readonly sparesChildren: boolean;
   /** The one that started it, which nested commands must use too. */
-  readonly runtime?: OciRuntime | undefined;
+  readonly runtime?: OciRuntime;
   /** Where `forRuntime` looks for a command that is not in the image. */
-  readonly mounts?: readonly HostMount[] | undefined;
+  readonly mounts?: readonly HostMount[];
   /** Set if it runs with Docker's defaults: the groups that each of its commands gets. */
-  readonly dockerGroupIds?: readonly number[] | undefined;
+  readonly dockerGroupIds?: readonly number[];
 }
 
 export class ContainerFolders {

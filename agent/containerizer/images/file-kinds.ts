@@ -11,15 +11,15 @@ export interface ProjectFile {
   readonly path: string;
   readonly isFolder: boolean;
   /** A folder is tracked if a file in it is. A `.gitignore` counts without a checkout too. */
-  readonly git?: "TRACKED" | "IGNORED" | undefined;
+  readonly git?: "TRACKED" | "IGNORED";
   /** `x-rimrock.sync` lists this path, or a folder above it. */
-  readonly synced?: "ITSELF" | "FOLDER" | undefined;
+  readonly synced?: "ITSELF" | "FOLDER";
   /** No service can write to it now, although one may have done so earlier. */
-  readonly isReadOnly?: boolean | undefined;
+  readonly isReadOnly?: boolean;
   /** It was sent as data, which a guess from its name must not overrule. */
-  readonly wasData?: boolean | undefined;
+  readonly wasData?: boolean;
   /** Its first bytes, as latin1. */
-  readonly head?: (() => string) | undefined;
+  readonly head?: () => string;
 }
 
 const anyOf = (words: string): string => `(?:${words.replaceAll(" ", "|")})`;

@@ -37,7 +37,7 @@ export interface ImageConfig {
   /** `user[:group]`, names or numbers; empty: root. */
   readonly user: string;
   /** As the image writes it: `SIGQUIT`, `QUIT` or `3`. */
-  readonly stopSignal?: string | undefined;
+  readonly stopSignal?: string;
   /** The paths of its `VOLUME`s. Earlier releases did not store them. */
   readonly volumes?: readonly string[];
   /** Digests of the uncompressed layers, bottom layer first. */

@@ -45,7 +45,7 @@ export interface ImageOptions {
   readonly runtime?: Result<OciRuntime, string>;
   /** Looks for a runtime while there is none. It gets the AppArmor profile of containers. */
   readonly findRuntime?: (profile: string | undefined) => Promise<Result<OciRuntime, string>>;
-  readonly log?: ((line: string) => void) | undefined;
+  readonly log?: (line: string) => void;
   /** Called after each download. */
   readonly pulled?: (tookMs: number) => void;
 }

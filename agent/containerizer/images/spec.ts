@@ -13,7 +13,7 @@ export interface ImageSpec {
   /** The working directory if the image has none. Default: the sandbox. */
   readonly defaultDirectory?: string;
   /** Set for an image that the cluster stores. */
-  readonly blobs?: RoleBlobs | undefined;
+  readonly blobs?: RoleBlobs;
   /** Set if the container is to behave as it would in Docker. */
   readonly overrides?: ImageOverrides;
 }
@@ -25,16 +25,16 @@ export interface OciRuntime {
   /** See `supervisor/waiter.ts`. */
   readonly perl: string;
   /** For Docker's `init`. Without it, such a container gets the waiter's. */
-  readonly init?: string | undefined;
+  readonly init?: string;
 }
 
 export interface StopSignal {
   /** Like "SIGQUIT". Default: SIGTERM. */
-  readonly name?: string | undefined;
+  readonly name?: string;
   /** As in Docker, the main program stops its own children. */
-  readonly sparesChildren?: boolean | undefined;
+  readonly sparesChildren?: boolean;
   /** Only the command's own process gets it, even if that is a shell. */
-  readonly isMainOnly?: boolean | undefined;
+  readonly isMainOnly?: boolean;
 }
 
 declare global {
@@ -63,7 +63,7 @@ export interface VolumePart {
   readonly noCopy: boolean;
   /** The project archive in the sandbox with which it is updated first. */
   readonly archive?:
-    | { readonly name: string; readonly version: string; readonly isSeeded?: boolean | undefined }
+    | { readonly name: string; readonly version: string; readonly isSeeded?: boolean }
     | undefined;
   /** As in `AgentFolder.fill`. */
   readonly scratch: string;

@@ -26,11 +26,11 @@ export interface StoredImage {
   /** As tasks name it. */
   readonly name: string;
   /** Set for an image that the cluster stores. Other roles must not get it from here. */
-  readonly role?: string | undefined;
+  readonly role?: string;
   /** The manifest's digest. */
   readonly digest: string;
   /** Of the index that its name stood for at the last pull. */
-  readonly indexDigest?: string | undefined;
+  readonly indexDigest?: string;
   readonly config: ImageConfig;
 }
 

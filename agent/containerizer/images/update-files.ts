@@ -54,11 +54,11 @@ export interface Update {
   /** Where the archive's first entry belongs, in normal form. */
   readonly subPath: string;
   /** Orders the updates of a volume. Absent for a container's own copy, which needs no record. */
-  readonly version?: string | undefined;
+  readonly version?: string;
   /** The service has run before, so even an empty volume gets no data. */
-  readonly isSeeded?: boolean | undefined;
+  readonly isSeeded?: boolean;
   readonly account: Account;
-  readonly signal?: AbortSignal | undefined;
+  readonly signal?: AbortSignal;
 }
 
 /** All are paths below the mount. With conflicts, nothing was changed. */
@@ -66,11 +66,11 @@ export interface Outcome {
   readonly conflicts: readonly string[];
   readonly removed: readonly string[];
   /** The data that was sent but not written, without a note in the plan. */
-  readonly skipped?: readonly string[] | undefined;
+  readonly skipped?: readonly string[];
   /** What an earlier release's command expects to be removed, but cannot show that git tracked. */
-  readonly kept?: readonly string[] | undefined;
+  readonly kept?: readonly string[];
   /** What the project has deleted, but a container had changed. */
-  readonly changed?: readonly string[] | undefined;
+  readonly changed?: readonly string[];
 }
 
 /** "other": a special file, or something in the way of the path. */

@@ -13,7 +13,7 @@ export interface NetworkOptions {
   /** This agent's part of that range. It is known only at a launch. */
   readonly privateSubnet?: string;
   /** Default: the machine's. */
-  readonly bridgeMtu?: number | undefined;
+  readonly bridgeMtu?: number;
   /** Reads a JSON file as people save it. The error is a clause. */
   readonly readJson: (path: string) => Result<unknown, string>;
   /** Where plugins find iptables. Default: `SYSTEM_PATH`. */

@@ -45,5 +45,5 @@ export interface Projects {
 }
 
 export interface WithProjects {
-  readonly projects?: Projects | undefined;
+  readonly projects?: Projects;
 }

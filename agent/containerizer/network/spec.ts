@@ -18,7 +18,7 @@ export interface NetworkSpec {
    */
   readonly peers?: readonly ContainerId[];
   /** Required for the private network. */
-  readonly membership?: Membership | undefined;
+  readonly membership?: Membership;
   /** Only `networked-containerizer.ts` sets it. */
   readonly prepared?: PreparedNetwork;
 }
@@ -28,7 +28,7 @@ export interface Membership
     Partial<Pick<Segmentation, "isInternal" | "links" | "ports">> {
   readonly role: string;
   /** For the project of a group. For a job or run, the response replaces `project`. */
-  readonly admission?: Admission | undefined;
+  readonly admission?: Admission;
   /** The agent starts it by itself, so no endpoints will arrive. */
   readonly isRestart: boolean;
 }

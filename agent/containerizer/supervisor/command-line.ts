@@ -34,7 +34,7 @@ export interface CommandPlan {
   readonly spec: ContainerSpec;
   readonly account: Account | undefined;
   /** The default of HOME. With an image, the spec's environment has it already. */
-  readonly home?: string | undefined;
+  readonly home?: string;
   readonly entry: Entry;
   readonly tools: HostTools;
 }

@@ -29,7 +29,7 @@ export interface HostTools {
   /** Needed for an argv[0] that is not the file's name. */
   readonly bash: string | undefined;
   /** The soft limit on open files that the agent was started with, if Node has raised it. */
-  readonly openFiles?: number | undefined;
+  readonly openFiles?: number;
 }
 
 const DIRECTORIES = ["/usr/bin", "/bin", "/usr/sbin", "/sbin", "/usr/local/bin"];

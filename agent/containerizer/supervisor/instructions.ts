@@ -23,7 +23,7 @@ export interface Instructions {
   readonly mountsFile: string | undefined;
   readonly command: CommandLine;
   /** The soft limit, unless the container sets its own. */
-  readonly openFiles?: number | undefined;
+  readonly openFiles?: number;
 }
 
 export function instructions(launch: Instructions): string {

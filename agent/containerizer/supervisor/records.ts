@@ -284,7 +284,7 @@ export function parseStarted(text: string): StartedRecord | undefined {
 /** A container's id, and its parent's if it is nested. */
 export interface Place {
   readonly containerId: ContainerId;
-  readonly inside?: ContainerId | undefined;
+  readonly inside?: ContainerId;
   /** The group whose IPC namespace it shares. */
-  readonly groupId?: ContainerId | undefined;
+  readonly groupId?: ContainerId;
 }

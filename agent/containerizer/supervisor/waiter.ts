@@ -35,17 +35,17 @@ export interface RuntimeCall {
   readonly bundle: string;
   readonly pidFile: string;
   /** The waiter starts an init in a new PID namespace, and links that namespace here. */
-  readonly initLink?: string | undefined;
+  readonly initLink?: string;
   /** Where the runtime sends the command's terminal. Relative, to stay within 107 bytes. */
-  readonly consoleSocket?: string | undefined;
+  readonly consoleSocket?: string;
   /** Its init lets the other processes finish if the command ends during a grace period. */
-  readonly initStays?: boolean | undefined;
+  readonly initStays?: boolean;
   /**
    * Replaces /dev/null as its input by a pipe that never ends, or that has ended. The latter also
    * replaces it as its output. Before 1.24, `crun exec` would give the machine's /dev/null to the
    * command's user.
    */
-  readonly emptyInput?: "OPEN" | "ENDED" | undefined;
+  readonly emptyInput?: "OPEN" | "ENDED";
 }
 
 const SYSTEM_CALLS = ["prctl", "unshare", "setns", "recvmsg"];

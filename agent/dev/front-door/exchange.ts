@@ -380,7 +380,7 @@ function reset(outgoing: ClientRequest): void {
 }
 
 export interface FrontDoorOptions extends UpstreamOptions {
-  readonly strict?: StrictNetwork | undefined;
+  readonly strict?: StrictNetwork;
   /** Bytes of one request's body. */
   readonly maxRequestBytes: number;
   /** Bytes of one record that is put together into one chunk; larger ones pass in pieces. */

@@ -27,7 +27,7 @@ const FORWARDING_HEADERS = ["forwarded", "x-forwarded-for", "x-real-ip"];
 
 interface Connection {
   readonly kind: ConnectionKind;
-  timer?: NodeJS.Timeout | undefined;
+  timer?: NodeJS.Timeout;
 }
 
 export class StrictNetwork {

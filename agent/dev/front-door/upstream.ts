@@ -57,7 +57,7 @@ export interface Upstream {
 
 export interface UpstreamOptions {
   /** The peers whose X-Forwarded-For and X-Forwarded-Proto count. */
-  readonly trustedProxies?: BlockList | undefined;
+  readonly trustedProxies?: BlockList;
   readonly upstream: Upstream;
   /** How long a request waits for a workerd that does not accept connections: ms. */
   readonly unavailableWaitMs: number;

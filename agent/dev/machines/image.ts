@@ -60,7 +60,7 @@ export interface BuildOptions {
   readonly logFile: string;
   /** A temporary cluster's log is printed instead of named. */
   readonly isTemporary?: boolean;
-  readonly signal?: AbortSignal | undefined;
+  readonly signal?: AbortSignal;
   readonly report: (line: string) => void;
   /** Receives the build's process, which must not outlive the supervisor. */
   readonly onBuild: (child: ChildProcess) => void;

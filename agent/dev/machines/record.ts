@@ -8,7 +8,7 @@ export interface MachineRecord {
   readonly id: string;
   /** The most machines that it has started. Each has a volume. */
   readonly machines: number;
-  readonly routerPort?: number | undefined;
+  readonly routerPort?: number;
   /** The images that a temporary cluster has built or pulled, and must remove. */
   readonly images?: readonly string[];
 }

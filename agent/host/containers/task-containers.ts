@@ -35,11 +35,11 @@ export interface ParentContext {
   readonly environment: Readonly<Record<string, string>>;
   readonly user: string | undefined;
   /** The id range that `user` is mapped into, if there is a user namespace. */
-  readonly users?: UserRange | undefined;
+  readonly users?: UserRange;
   readonly sandboxDirectory: string;
   readonly limits: ResourceLimits;
-  readonly confinement?: Confinement | undefined;
-  readonly isSpare?: boolean | undefined;
+  readonly confinement?: Confinement;
+  readonly isSpare?: boolean;
   /** The group to join if the parent has no process. */
   readonly group?: ContainerGroup;
   readonly network?: ContainerSpec["network"];

@@ -39,7 +39,7 @@ export interface FetchRequest {
   readonly signal: AbortSignal;
   readonly outward: Outward;
   readonly cache: FetchCache;
-  readonly blobs?: RoleBlobs | undefined;
+  readonly blobs?: RoleBlobs;
   readonly places?: FetchPlaces;
   /** Writes a progress line to the task's stderr. */
   readonly say: (line: string) => void;

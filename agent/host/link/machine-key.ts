@@ -17,7 +17,7 @@ import { syncPath, writeWholeFile } from "../../system/whole-file.ts";
 export interface MachineKey {
   readonly privateKey: KeyObject;
   /** The digest of the last join token that the machine had while its key was valid. */
-  readonly usedToken?: string | undefined;
+  readonly usedToken?: string;
 }
 
 /** Errors are clauses. */

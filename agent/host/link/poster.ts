@@ -42,7 +42,7 @@ export interface PostOptions {
   /** Until the whole answer is there. */
   readonly timeoutMs: number;
   readonly signal?: AbortSignal;
-  readonly token?: Secret | undefined;
+  readonly token?: Secret;
 }
 
 export interface Poster {

@@ -50,7 +50,7 @@ interface Registration {
 
 interface Sources {
   readonly usage?: UsageSource;
-  readonly spare?: SpareSource | undefined;
+  readonly spare?: SpareSource;
   readonly endpoints?: EndpointFollower;
 }
 

@@ -20,7 +20,7 @@ import type { ImageCollector, SandboxCollector } from "./sandbox-collector.ts";
 export interface UpkeepOptions extends LogWatchOptions {
   readonly collector: SandboxCollector;
   /** Of the agent's own store and of Docker, with the same interval. */
-  readonly images?: readonly ImageCollector[] | undefined;
+  readonly images?: readonly ImageCollector[];
   /** Interval between disk checks. */
   readonly diskWatchMs: number;
   /** Called when the result of `diskPressure` changes. */

@@ -16,8 +16,8 @@ export interface Meter {
   /** Where the next sample's interval begins. */
   sampledMs: number;
   sampledCpuSeconds: number;
-  sampledGpuSeconds?: number | undefined;
-  idleGpus?: number | undefined;
+  sampledGpuSeconds?: number;
+  idleGpus?: number;
   /** The samples that the master has not confirmed. */
   unsent: readonly link.UsageSample[];
   /** Whether the master may have some. */

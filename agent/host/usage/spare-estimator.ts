@@ -27,7 +27,7 @@ export interface TaskReading {
   readonly executor: ContainerId;
   readonly request: number;
   /** Whether it is running or waiting for a CPU right now. Default: unknown, so it may be. */
-  readonly isRunnable?: boolean | undefined;
+  readonly isRunnable?: boolean;
   /** ENDING: on spare CPUs, and already being killed. */
   readonly kind: "OWNER" | "SPARE" | "ENDING";
   readonly latest: CpuTime;
@@ -40,7 +40,7 @@ export interface Round {
   /** Oldest first. */
   readonly tasks: readonly TaskReading[];
   /** What nothing on the machine has used since the last round. Default: unknown. */
-  readonly idle?: number | undefined;
+  readonly idle?: number;
 }
 
 export interface Estimate {

@@ -82,7 +82,7 @@ export interface Unpacked {
   readonly entries: number;
   readonly warnings: readonly string[];
   /** The warning about lost attributes, if there is one. */
-  readonly incomplete?: string | undefined;
+  readonly incomplete?: string;
 }
 
 /** Creates `folder`, which must be in a private directory. The error is a clause. */

@@ -24,8 +24,8 @@ import { openScratchFile, savedLayers } from "./saved-image.ts";
 import { type Content, Uploader } from "./upload.ts";
 
 export interface PublishOptions {
-  readonly plan?: boolean | undefined;
-  readonly registry?: string | undefined;
+  readonly plan?: boolean;
+  readonly registry?: string;
   /** For a caller that applies the image's settings itself. `reference`: its name for agents. */
   readonly onBuilt?: (serviceId: string, reference: string, image: BuiltImage) => void;
 }

@@ -24,7 +24,7 @@ export interface Content {
   /** For messages. */
   readonly name: string;
   /** If absent, the content is read twice. */
-  readonly bytes?: number | undefined;
+  readonly bytes?: number;
   readonly layers?: readonly string[];
   read(): AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 }

@@ -37,9 +37,9 @@ export interface Origin {
   readonly refuse: (reason: string) => never;
   readonly warn: (message: string) => void;
   /** Of the enclosing service, pod or group. */
-  readonly serviceId?: string | undefined;
-  readonly isPod?: boolean | undefined;
-  readonly role?: string | undefined;
+  readonly serviceId?: string;
+  readonly isPod?: boolean;
+  readonly role?: string;
 }
 
 /** A part of a definition that needs an upload before the cluster can run it. */
@@ -112,7 +112,7 @@ interface Source extends Origin {
   readonly label: "files:" | "--file";
   /** The paths of the task's volumes. */
   readonly mounts: readonly string[];
-  readonly upload?: ((archive: LocalContent["archive"]) => void) | undefined;
+  readonly upload?: (archive: LocalContent["archive"]) => void;
 }
 
 function readPaths(texts: readonly string[], source: Source): readonly RunFile[] {

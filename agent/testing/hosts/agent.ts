@@ -40,9 +40,9 @@ export interface AgentOptions extends MachineOptions {
     >
   >;
   /** Absent: poll. */
-  readonly link?: LinkMode | undefined;
+  readonly link?: LinkMode;
   /** As with `--dns`. */
-  readonly followsEndpoints?: boolean | undefined;
+  readonly followsEndpoints?: boolean;
 }
 
 interface Process {

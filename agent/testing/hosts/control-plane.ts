@@ -43,7 +43,7 @@ export interface ControlPlaneOptions {
   readonly random?: Prng;
   readonly settings?: Partial<MasterSettings>;
   /** Absent: every write succeeds and is durable at once. */
-  readonly openStore?: OpenStore | undefined;
+  readonly openStore?: OpenStore;
   /** Carries a call between master and relay. Absent: it arrives at once. */
   readonly network?: <T>(call: () => Promise<T>) => Promise<T>;
   /** Carries a call to or from a built-in framework. Absent: `network` does. */

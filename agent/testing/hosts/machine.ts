@@ -48,7 +48,7 @@ interface Container {
 export interface MachineOptions {
   readonly name: string;
   readonly programs: Programs;
-  readonly witness?: Witness | undefined;
+  readonly witness?: Witness;
 }
 
 const PID = 4711;

@@ -104,7 +104,7 @@ export const NO_ACLS: Acls = { permissive: true, lists: {} };
 /** Without `object`, the request is for every object: a single denied one refuses it. */
 export interface AclRequest {
   readonly list: ListName;
-  readonly object?: string | undefined;
+  readonly object?: string;
 }
 
 export interface Ruling extends AclRequest {

@@ -101,13 +101,13 @@ export type Sight = (view: View) => boolean;
 /** Any action or view, as the authorizer reads it. */
 export interface Question {
   readonly type: Action["type"] | View["type"];
-  readonly role?: string | undefined;
-  readonly roles?: readonly string[] | undefined;
-  readonly path?: string | undefined;
+  readonly role?: string;
+  readonly roles?: readonly string[];
+  readonly path?: string;
   /** The principal of the framework, reservation or volume, if it has one. */
-  readonly owner?: string | undefined;
+  readonly owner?: string;
   /** The user that the object runs as. If it is unknown, the caller needs every user. */
-  readonly user?: string | undefined;
+  readonly user?: string;
   /** The user that a new container asks for instead of its parent's. */
-  readonly asUser?: string | undefined;
+  readonly asUser?: string;
 }

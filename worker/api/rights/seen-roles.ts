@@ -3,8 +3,8 @@ import { ANY_ROLE } from "../../resources/roles.ts";
 import type { Sight } from "./actions.ts";
 
 interface Reserved {
-  readonly role?: string | undefined;
-  readonly reservations?: readonly { readonly role?: string | undefined }[] | undefined;
+  readonly role?: string;
+  readonly reservations?: readonly { readonly role?: string }[] | undefined;
 }
 
 export function isRoleSeen(sees: Sight | undefined, role: string): boolean {

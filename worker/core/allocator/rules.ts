@@ -50,7 +50,7 @@ export interface Candidate {
   /** The deadline of a backfill offer. */
   readonly untilMs?: number;
   /** Thousandths of spare CPUs that go along. The planner of claims offers none. */
-  readonly spare?: number | undefined;
+  readonly spare?: number;
 }
 
 interface Rule {

@@ -26,7 +26,7 @@ export interface OrderTerms {
   /** These clients win or lose all ties with others, and among them the earlier one wins. */
   readonly tied: readonly Client[];
   readonly ties: "WON" | "LOST";
-  readonly shifts?: readonly Shift[] | undefined;
+  readonly shifts?: readonly Shift[];
 }
 
 /** Counts as if the client used so much more, or less if negative. */

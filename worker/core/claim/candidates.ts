@@ -33,7 +33,7 @@ export interface Members {
   readonly members: readonly TaskRow[];
   readonly executors: readonly ExecutorRow[];
   /** Instead of both: what is kept for a preemptible role is no safer than its tasks. */
-  readonly kept?: KeptRow | undefined;
+  readonly kept?: KeptRow;
 }
 
 export interface Candidate extends Unit, Members {}

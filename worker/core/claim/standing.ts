@@ -26,7 +26,7 @@ export { isFinal };
 
 export type ClaimStatus =
   /** It holds nothing yet. Without an `obstacle`, other claims are ahead of it. */
-  | { readonly state: "QUEUED"; readonly obstacle?: ClaimObstacle | undefined }
+  | { readonly state: "QUEUED"; readonly obstacle?: ClaimObstacle }
   /** It has a complete plan, and what comes free in its holds is kept for it. */
   | { readonly state: "HOLDING" }
   /** All its instances are offered or launched. */
@@ -41,7 +41,7 @@ export type ClaimStatus =
 /** At most one of the two is set, and neither without holds. */
 export interface Outlook {
   /** The latest time at which all its waiting instances have their resources. */
-  readonly expectedStartMs?: number | undefined;
+  readonly expectedStartMs?: number;
   /** PARTIAL: it holds for only some of its instances. CONTESTED: other work can go first. */
   readonly doubt?: "NO_TIME_LIMIT" | "PARTIAL" | "CONTESTED" | "QUOTA" | "MAINTENANCE";
 }

@@ -46,7 +46,7 @@ export interface Holder extends Client {
   readonly agentId: AgentId;
   readonly resources: Resources;
   readonly author?: string;
-  readonly loan?: CpuLoan | undefined;
+  readonly loan?: CpuLoan;
 }
 
 /** The holder at its full size. Shares and quotas count borrowed CPUs too. */

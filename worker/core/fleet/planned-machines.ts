@@ -28,9 +28,9 @@ export interface PlannedMachine {
   readonly stage: "ON" | "STARTING" | "OFF";
   /** A template for a machine whose agent is not known. */
   readonly agent: AgentRow;
-  readonly fleet?: FleetRow | undefined;
+  readonly fleet?: FleetRow;
   /** Absent for a fixed machine, and for one that has yet to be created. */
-  readonly machine?: FleetMachineRow | undefined;
+  readonly machine?: FleetMachineRow;
   readonly region: string | undefined;
   /** It is planned as a machine without work. */
   readonly isEmpty: boolean;

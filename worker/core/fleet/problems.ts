@@ -69,7 +69,7 @@ function* runnerProblems(
 
 /** Failed starts and the machines that they waste have one cause, and so one alert. */
 function startProblems(
-  rows: readonly { readonly failure?: StartFailure | undefined }[],
+  rows: readonly { readonly failure?: StartFailure }[],
   wasteful: DemandRow | undefined,
 ): DueProblem[] {
   const failures = rows.flatMap(({ failure }) => failure ?? []);

@@ -33,7 +33,7 @@ export interface TurnMessage {
 /** Relay to master. The same batch may arrive twice. */
 export interface RelayBatch {
   readonly relayId: RelayId;
-  readonly relayLife?: number | undefined;
+  readonly relayLife?: number;
   readonly messages: readonly RelayMessage[];
 }
 export interface RelayBatchAnswer {

@@ -31,14 +31,14 @@ export interface ShareReport {
   /** With a half-life: its average parts of the cluster, and what they make of its weight. */
   readonly past?: { readonly share: number; readonly gpuShare: number; readonly weight: number };
   /** When it may reclaim its fair share, if it is below it and reclaiming is on. */
-  readonly reclaimsMs?: number | undefined;
+  readonly reclaimsMs?: number;
 }
 
 export type TeamReport = ShareReport & { readonly waitsFor: Quantities };
 
 /** Connected machines that take the same work. */
 interface Pool {
-  readonly fleet?: FleetMembership | undefined;
+  readonly fleet?: FleetMembership;
   readonly total: Quantities;
 }
 

@@ -81,7 +81,7 @@ export function auditRefusal(turn: Turn, callName: string, error: CallError): vo
 /** A script that runs commands in a loop gets one entry per agent in each window. */
 export function auditAgentCall(
   turn: Turn,
-  called: { callName: string; agentId: string; target?: string | undefined },
+  called: { callName: string; agentId: string; target?: string },
 ): void {
   const { callName: call, agentId, target } = called;
   const subject = target ? auditText(`${target} on agent ${agentId}`) : `agent ${agentId}`;

@@ -9,7 +9,7 @@ export interface BuiltInRow extends Row {
   /** No event or call is under way, so a restart loses nothing and the subscription stands. */
   readonly isResting: boolean;
   /** The key of its last announcement. */
-  readonly announced?: string | undefined;
+  readonly announced?: string;
 }
 
 /** The most that an author may still do after a revocation: see `facts/authors.ts`. */
@@ -17,6 +17,6 @@ export interface AuthorLimitRow extends Row {
   /** `principal:NAME` or `issuer:NAME`. */
   readonly id: string;
   /** Absent: nothing. */
-  readonly kind?: CallerKind | undefined;
+  readonly kind?: CallerKind;
   readonly roles: readonly string[];
 }

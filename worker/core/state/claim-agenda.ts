@@ -52,9 +52,9 @@ export interface Precedence {
   /** It or its team has won a contest, or it preempts or is overdue. Others' launches keep it. */
   readonly isFirm: boolean;
   /** The claim stays in this tier of reclaiming, although its last victim's end ends that right. */
-  readonly reclaimsAt?: number | undefined;
+  readonly reclaimsAt?: number;
   /** The keys of the clients that it has passed through a win of its team. Not stored. */
-  readonly followedPast?: readonly string[] | undefined;
+  readonly followedPast?: readonly string[];
   /** Ascends in the order in which claims got it. */
   readonly number: number;
 }

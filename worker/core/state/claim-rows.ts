@@ -24,7 +24,7 @@ export interface ClaimRow extends Row {
   /** What the framework sent, and how far `count` may grow; see `request/size.ts`. */
   readonly asked?: { readonly count: number; readonly most: number; readonly isNarrowed?: true };
   /** Instances of the same size that the framework's other work waits for. */
-  readonly similar?: number | undefined;
+  readonly similar?: number;
   /** The shortest time limit of all that work. Its framework accepts deliveries with a deadline. */
   readonly backfillMs?: number;
   /** Its framework may yet put other waiting work first. */
@@ -54,7 +54,7 @@ export interface ClaimRow extends Row {
   /** The time limit of its tasks. */
   readonly limitMs?: number;
   /** Its precedence, under the name that format 14 stores. */
-  readonly turn?: StoredPrecedence | undefined;
+  readonly turn?: StoredPrecedence;
 }
 
 /** A `Precedence` that must outlast a restart; see `claim/stored-precedence.ts`. */
@@ -62,7 +62,7 @@ export interface StoredPrecedence {
   readonly ahead: readonly string[];
   readonly isFirstOfSize: boolean;
   readonly isFirm: boolean;
-  readonly reclaimsAt?: number | undefined;
+  readonly reclaimsAt?: number;
   readonly number: number;
 }
 
@@ -107,7 +107,7 @@ export interface Preemption {
   /** The claim's guarantee, priority or fair share, or the task asked for spare CPUs. */
   readonly ground: "GUARANTEE" | "PRIORITY" | "SHARE" | "SPARE";
   /** The claim needs the quota that the task uses, so it need not hold the task's room. */
-  readonly isForQuota?: true | undefined;
+  readonly isForQuota?: true;
   /** The end of the notice. */
   readonly endsMs: number;
   /** NOTIFIED: the kill is unsent. LEFT_TO_EXECUTOR: another role's executor may ignore it. */
@@ -178,7 +178,7 @@ export interface CatchUp {
   /** For VICTIMS: the machines or its team's limit are too small for all its instances. */
   readonly isOversize?: boolean;
   /** With whom it catches up: a colleague (`personOf`), or the key of a client in its team. */
-  readonly leader?: string | undefined;
+  readonly leader?: string;
 }
 
 /** The planner's notes on a claim (volatile). */
@@ -186,41 +186,41 @@ export interface PlanRow extends Row {
   readonly frameworkId: FrameworkId;
   /** The claim's id. */
   readonly id: string;
-  readonly obstacle?: ClaimObstacle | undefined;
+  readonly obstacle?: ClaimObstacle;
   /** Its client has run work of its size while it waited; see `claim/precedence.ts`. */
   readonly isRepeat?: true;
   /** Its last delivery, or when its client last ran such work. Absent = its creation. */
   readonly waitsSinceMs?: number;
-  readonly catchUp?: CatchUp | undefined;
+  readonly catchUp?: CatchUp;
   /** Instances in outstanding offers. */
   readonly offered: number;
   /** Instances whose offers were accepted, until the framework lowers the count or `servedMs`. */
   readonly served: number;
-  readonly servedMs?: number | undefined;
+  readonly servedMs?: number;
   /** Deliveries in a row that were declined or not answered, and the end of the pause after one. */
   readonly declines: number;
-  readonly pausedMs?: number | undefined;
+  readonly pausedMs?: number;
   /** While it holds: when to look for other agents, unless it makes progress first. */
-  readonly stalledMs?: number | undefined;
+  readonly stalledMs?: number;
   /** When it may pass earlier claims again, and how often in a row that has launched nothing. */
-  readonly nextPassMs?: number | undefined;
+  readonly nextPassMs?: number;
   readonly declinedPasses?: number;
   /** Since its last launch: how often it has stalled with idle holds, and was paused for that. */
   readonly stalls?: number;
   readonly pauses?: number;
   /** The end of that pause; see `claim/stall.ts`. */
-  readonly resumesMs?: number | undefined;
+  readonly resumesMs?: number;
   /** Since its last launch: how often `claim/turnover.ts` has moved one of its holds. */
   readonly moves?: number;
   /** Since its last launch: how often it has evicted spare work, and when it may do so again. */
   readonly evictions?: number;
-  readonly nextEvictionMs?: number | undefined;
+  readonly nextEvictionMs?: number;
   /** Tasks were preempted for its holds, and it has yet to launch in their place. */
-  readonly isOwed?: true | undefined;
+  readonly isOwed?: true;
   /** The part of its team's limit that later work must leave; see `claim/set-aside.ts`. */
   readonly setAside?: { readonly role: string; readonly quota: Quantities } | undefined;
   /** While a gang passes over room to stay in one zone, and after that wait. */
-  readonly zoneWaitEndsMs?: number | undefined;
+  readonly zoneWaitEndsMs?: number;
   readonly hasAwaitedZone?: true;
 }
 
@@ -236,9 +236,9 @@ export interface HoldRow extends Row {
   /** The part of `wanted` that is free and set aside. It counts toward the role's quota. */
   readonly resources: Resources;
   /** More of `wanted`, held until victims free its quota. It counts toward no quota. */
-  readonly earlyRoom?: Resources | undefined;
+  readonly earlyRoom?: Resources;
   /** When time limits will have freed all of `wanted`: 0 if nothing blocks, absent if unknown. */
-  readonly readyMs?: number | undefined;
+  readonly readyMs?: number;
   /** Since when the claim has held on this agent. */
   readonly placedMs: number;
 }

@@ -21,7 +21,7 @@ export interface FilterTerms {
   /** Withholds the whole agent, whatever is free (decision 6). */
   readonly blocksAll: boolean;
   /** The deadline of a refused backfill offer. The client may want its resources for longer. */
-  readonly untilMs?: number | undefined;
+  readonly untilMs?: number;
 }
 
 export interface Filter {

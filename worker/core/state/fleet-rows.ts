@@ -15,26 +15,26 @@ export interface FleetRow extends Row {
   /** Its place in its runner's file. */
   readonly position: number;
   /** Begins the names of the machines that it creates. An import drops it. */
-  readonly prefix?: string | undefined;
+  readonly prefix?: string;
   readonly mode: "ACTIVE" | "PAUSED" | "DELETING";
   /** Its runner's last call, rewritten once a minute. */
   readonly syncedMs: number;
   /** Since when its runner has had no list of machines. */
-  readonly listFailingMs?: number | undefined;
+  readonly listFailingMs?: number;
   /** Its list has shown one of its machines. */
-  readonly hasListed?: true | undefined;
+  readonly hasListed?: true;
   /** How long the machines that it no longer has were on. */
   readonly usedMs: number;
   /** Of a fleet that creates machines. Otherwise each machine has its own. */
-  readonly failure?: StartFailure | undefined;
+  readonly failure?: StartFailure;
   /** How many starts in a row have lost their machines soon after they joined, and the last. */
   readonly losses?: { readonly count: number; readonly atMs: number } | undefined;
   /** From the latest agent that has registered. */
-  readonly learned?: MachineFacts | undefined;
+  readonly learned?: MachineFacts;
   /** When a machine last joined, and how long that takes on average. */
   readonly boot?: { readonly joinedMs: number; readonly durationMs: number } | undefined;
   /** The demands that have left machines of it unused, or wasted them. */
-  readonly ignoredBy?: readonly Setback[] | undefined;
+  readonly ignoredBy?: readonly Setback[];
   /** Its prefix before an import, and the listed machines that have that prefix but no row. */
   readonly imported?: { readonly prefix: string; readonly orphans: readonly string[] } | undefined;
 }
@@ -58,20 +58,20 @@ export interface StartFailure {
   /** When the next attempt may begin. */
   readonly untilMs: number;
   /** How many machines have joined since this one was started, or since its failure. */
-  readonly joined?: number | undefined;
+  readonly joined?: number;
   /** The cause that opened the alert, if earlier starts have failed too. */
-  readonly firstCause?: StartFailure["cause"] | undefined;
+  readonly firstCause?: StartFailure["cause"];
 }
 
 /** The parts of an agent's row that decide which work it can run. */
 export interface MachineFacts {
   readonly info: string;
-  readonly attributes?: string | undefined;
+  readonly attributes?: string;
   readonly total: Resources;
   readonly lacks: readonly AgentFeature[];
-  readonly networks?: readonly AgentNetwork[] | undefined;
-  readonly allowedCapabilities?: string | undefined;
-  readonly enforcesStrictIsolation?: boolean | undefined;
+  readonly networks?: readonly AgentNetwork[];
+  readonly allowedCapabilities?: string;
+  readonly enforcesStrictIsolation?: boolean;
 }
 
 export type Phase =
@@ -79,20 +79,20 @@ export type Phase =
   | { readonly state: "OFF" }
   | {
       readonly state: "STARTING";
-      readonly tokenId?: string | undefined;
+      readonly tokenId?: string;
       /** The key of the demand that needs it. */
-      readonly startedFor?: string | undefined;
+      readonly startedFor?: string;
     }
   | {
       readonly state: "ON";
       /** As above, until it runs a task. */
-      readonly startedFor?: string | undefined;
+      readonly startedFor?: string;
       /** Since when it has had nothing but tasks that may move, and nothing has needed it. */
-      readonly idleSinceMs?: number | undefined;
+      readonly idleSinceMs?: number;
       /** Since when it has been empty although this demand could start on it. */
       readonly awaited?: { readonly key: string; readonly sinceMs: number } | undefined;
       /** Its services did not move, and are left alone until then. */
-      readonly staysUntilMs?: number | undefined;
+      readonly staysUntilMs?: number;
     }
   /** The commands of this drain have numbers above `drainSeq`. */
   | { readonly state: "DRAINING"; readonly drainSeq: number }
@@ -109,28 +109,28 @@ export type StopCause =
 export interface FleetMachineRow extends Row {
   readonly fleet: string;
   readonly name: string;
-  readonly agentId?: AgentId | undefined;
+  readonly agentId?: AgentId;
   readonly phase: Phase;
   /** When it entered the phase. */
   readonly sinceMs: number;
   /** When it was last started, unless it is off. */
-  readonly onSinceMs?: number | undefined;
+  readonly onSinceMs?: number;
   /** How long it was on before that. */
   readonly usedMs: number;
   /** Its runner has listed it since its start ended. Before, the runner only assumes that. */
-  readonly wasListed?: true | undefined;
+  readonly wasListed?: true;
   /** Since when its runner's lists have lacked it, although it is not off. */
-  readonly unlistedMs?: number | undefined;
+  readonly unlistedMs?: number;
   /** The lists have lacked it while it was on, so they cannot show that it has stopped. */
-  readonly isHidden?: true | undefined;
-  readonly failure?: StartFailure | undefined;
+  readonly isHidden?: true;
+  readonly failure?: StartFailure;
 }
 
 /** All the instances of one size that a built-in framework is waiting for. */
 export interface DemandRow extends ClaimRow {
   /** How many of them have started lately, on machines that were on already. */
   readonly launches?: readonly (readonly [atMs: number, count: number])[] | undefined;
-  readonly fieldRules?: readonly FieldRule[] | undefined;
+  readonly fieldRules?: readonly FieldRule[];
 }
 
 /** What an agent's fleet means for its offers. Only the master sets it. */
@@ -141,7 +141,7 @@ export interface FleetMembership {
   /** It takes only work with GPUs, and what runs on every agent. */
   readonly isForGpus: boolean;
   /** It takes only work in these roles, and what runs on every agent. Absent: any role. */
-  readonly roles?: readonly string[] | undefined;
+  readonly roles?: readonly string[];
 }
 
 /** How often a framework reports a demand that changes. */

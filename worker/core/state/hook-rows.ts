@@ -10,14 +10,14 @@ export interface HookRow extends Row {
   /** The URL and the signing secret: see `hooks/target.ts`. */
   readonly sealed: string;
   /** The sealed copy decides what is sent. Absent for `json`. */
-  readonly format?: HookFormat | undefined;
+  readonly format?: HookFormat;
   readonly filter: HookFilter;
   readonly createdMs: number;
   /** Its rights limit what the hook sends. Absent after a revocation or an import. */
   readonly owner?: Pick<Identity, "value" | "kind" | "proof">;
   readonly disabled?: { readonly sinceMs: number; readonly reason: string };
   /** The warning that its owner's token expires has been given. */
-  readonly isExpiring?: true | undefined;
+  readonly isExpiring?: true;
 }
 
 /** An issuer's token does not count: its expiry ends a session, not the principal's access. */

@@ -62,7 +62,7 @@ export type Input =
       readonly type: "RELAY_BATCH";
       readonly relayId: RelayId;
       /** Counts restarts of the relay object; absent in older releases. */
-      readonly relayLife?: number | undefined;
+      readonly relayLife?: number;
       readonly messages: readonly RelayMessage[];
     }
   | Report;
@@ -95,7 +95,7 @@ export type Report =
       readonly type: "AGENT_CALLED";
       readonly callName: string;
       readonly agentId: AgentId;
-      readonly target?: string | undefined;
+      readonly target?: string;
     }
   /** The full log has dropped events that history still needed: their totals, for the audit. */
   | { readonly type: "HISTORY_DROPPED"; readonly before: number; readonly after: number }
@@ -105,7 +105,7 @@ export type Report =
   | {
       readonly type: "RESTARTED";
       /** A limit of the platform may have kept the frameworks out until now. */
-      readonly mayFollowLimit?: boolean | undefined;
+      readonly mayFollowLimit?: boolean;
     }
   /** A row may be due; an early wake-up does nothing. */
   | { readonly type: "TIMER_DUE" };

@@ -21,11 +21,11 @@ export interface KeptRow extends Row {
   readonly role: string;
   readonly agentId: AgentId;
   /** Of the task, or of the entry in `every_agent`. They decide who may see the row. */
-  readonly author?: string | undefined;
-  readonly user?: string | undefined;
+  readonly author?: string;
+  readonly user?: string;
   readonly taskId?: TaskId;
   /** Its resources are added when it exits. */
-  readonly executorId?: ExecutorId | undefined;
+  readonly executorId?: ExecutorId;
   readonly createdMs: number;
   readonly wanted: Resources;
   /**
@@ -34,10 +34,10 @@ export interface KeptRow extends Row {
    */
   readonly resources: Resources;
   /** What it keeps of its role's quota instead, while its agent is out of service or gone. */
-  readonly quota?: Quantities | undefined;
-  readonly offerId?: OfferId | undefined;
+  readonly quota?: Quantities;
+  readonly offerId?: OfferId;
   readonly stage: KeptStage;
-  readonly dueMs?: number | undefined;
+  readonly dueMs?: number;
 }
 
 /** Before REQUESTED, the framework has had no chance to ask for the resources. */

@@ -25,7 +25,7 @@ export interface InverseOfferRow extends Row {
   readonly agentId: AgentId;
   readonly createdMs: number;
   /** Sent with `awaits_batch_work`. It is sent again when the agent's jobs and runs have ended. */
-  readonly awaitsBatchWork?: true | undefined;
+  readonly awaitsBatchWork?: true;
 }
 
 /** A framework's last answer to an inverse offer. */

@@ -55,7 +55,7 @@ export interface ClusterRow extends Row {
   readonly createdMs: number;
   /** Name of the allocation policy. */
   readonly policy: string;
-  readonly sharing?: SharingSettings | undefined;
+  readonly sharing?: SharingSettings;
   /** Absent until an operator sets it, which counts as trusted. */
   readonly isolation?: IsolationSetting;
   readonly removedSecrets?: RemovedSecrets;
@@ -94,7 +94,7 @@ export interface FrameworkRow extends Row {
   readonly capabilities: readonly mesos.FrameworkInfoCapabilityType[];
   readonly principal?: string;
   /** It has last subscribed without an operator's credentials, and is not built in. */
-  readonly isTenant?: true | undefined;
+  readonly isTenant?: true;
   readonly failoverTimeoutMs: number;
   /** OfferConstraints as wire JSON, known to be valid; absent = none. */
   readonly offerConstraints?: string;
@@ -146,48 +146,48 @@ export interface AgentRow extends Row {
   /** AgentInfo as wire JSON without id, host name and attributes; see `agentInfo(row)`. */
   readonly info: string;
   /** An AgentInfo with only the attributes, as wire JSON; absent if there are none. */
-  readonly attributes?: string | undefined;
+  readonly attributes?: string;
   readonly hostname: string;
   readonly ip: string;
   readonly port: number;
   /** Of the Mesos API. */
   readonly version: string;
   /** Agents of 0.1.0 report none. */
-  readonly rimrockVersion?: string | undefined;
+  readonly rimrockVersion?: string;
   readonly capabilities: readonly mesos.AgentInfoCapabilityType[];
   /** Features that agents of older releases lack: see `protocol/link/README.md`. */
-  readonly resolvesSecrets?: boolean | undefined;
-  readonly runsSeveralChecks?: boolean | undefined;
-  readonly mountsSharedVolumes?: boolean | undefined;
-  readonly runsLauncher?: boolean | undefined;
-  readonly sendsSignals?: boolean | undefined;
-  readonly runsProjects?: boolean | undefined;
-  readonly features?: readonly string[] | undefined;
+  readonly resolvesSecrets?: boolean;
+  readonly runsSeveralChecks?: boolean;
+  readonly mountsSharedVolumes?: boolean;
+  readonly runsLauncher?: boolean;
+  readonly sendsSignals?: boolean;
+  readonly runsProjects?: boolean;
+  readonly features?: readonly string[];
   /** Such as "linux/amd64". An agent that reports it can download blobs. */
-  readonly platform?: string | undefined;
-  readonly enforcesStrictIsolation?: boolean | undefined;
+  readonly platform?: string;
+  readonly enforcesStrictIsolation?: boolean;
   /** What else it cannot run; agents of older releases do not say. */
-  readonly lacks?: readonly AgentFeature[] | undefined;
-  readonly hasOciRuntime?: boolean | undefined;
+  readonly lacks?: readonly AgentFeature[];
+  readonly hasOciRuntime?: boolean;
   /** For containers with Docker's defaults, separated by commas. Absent: all, or unknown. */
-  readonly allowedCapabilities?: string | undefined;
+  readonly allowedCapabilities?: string;
   /** Its CNI networks. Agents of older releases have none. */
-  readonly networks?: readonly AgentNetwork[] | undefined;
+  readonly networks?: readonly AgentNetwork[];
   /** The registered resources, as converted by offer operations since. */
   readonly total: Resources;
   readonly relayId: RelayId;
   readonly sessionId: SessionId;
   readonly registeredMs: number;
-  readonly reregisteredMs?: number | undefined;
+  readonly reregisteredMs?: number;
   /** When it last came back after being unreachable. */
   readonly returnedMs?: number;
   /** When the key of its latest session was revoked. */
   readonly revokedMs?: number;
   /** It has reported an obstacle, but not its end. Unlike its standing, it outlasts a restart. */
-  readonly wasObstructed?: true | undefined;
+  readonly wasObstructed?: true;
   readonly connection: AgentConnection;
   readonly service: AgentService;
-  readonly fleet?: FleetMembership | undefined;
+  readonly fleet?: FleetMembership;
 }
 
 /** An agent that an operator marked gone, which may never return; the oldest rows go first. */
@@ -262,8 +262,8 @@ export interface TaskRow extends Row {
   /** Absent if it refers to no secret. */
   readonly secretUse?: SecretUse;
   readonly terms?: TaskTerms;
-  readonly loan?: CpuLoan | undefined;
-  readonly preemption?: Preemption | undefined;
+  readonly loan?: CpuLoan;
+  readonly preemption?: Preemption;
   /** The latest kill request by an operator; `principal` is absent if anonymous. */
   readonly killedBy?: { readonly principal?: string; readonly atMs: number };
 }
@@ -286,7 +286,7 @@ export interface ExecutorRow extends Row {
   /** The role its own resources are allocated to. */
   readonly role: string;
   readonly resources: Resources;
-  readonly loan?: CpuLoan | undefined;
+  readonly loan?: CpuLoan;
   /** It is shut down after its notice. `dueMs` is absent once the shutdown is sent. */
   readonly preemption?: { readonly endsMs: number; readonly dueMs?: number };
 }

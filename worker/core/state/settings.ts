@@ -28,11 +28,11 @@ export interface MasterSettings {
   /** How far frameworks' streams are sent ahead of their readers. */
   readonly outflow: OutflowLimits;
   /** Per resource-hour, in Mesos' units. */
-  readonly prices?: Amounts | undefined;
+  readonly prices?: Amounts;
   /** Name of the allocation policy of a new cluster. */
   readonly policy: string;
   /** The isolation mode of a new cluster. */
-  readonly isolation?: IsolationMode | undefined;
+  readonly isolation?: IsolationMode;
   /** The parts of the API that serve callers without credentials. */
   readonly openRealms: readonly Realm[];
   readonly principalLimits: PrincipalLimits;

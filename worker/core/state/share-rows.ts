@@ -5,11 +5,11 @@ import type { Row } from "../../std/table.ts";
 /** What the allocation policy does besides ordering. Each part is off while it is absent. */
 export interface SharingSettings {
   /** A role that has been below its fair share for so long may preempt, up to its fair share. */
-  readonly reclaimAfterMs?: number | undefined;
+  readonly reclaimAfterMs?: number;
   /** Younger tasks are not preempted for that. */
-  readonly minRunMs?: number | undefined;
+  readonly minRunMs?: number;
   /** After so long, past use counts half as much. */
-  readonly halfLifeMs?: number | undefined;
+  readonly halfLifeMs?: number;
 }
 
 /** What a share is measured by: the dominant resource, or GPUs alone. */
@@ -35,8 +35,8 @@ export interface BelowShareRow extends Row {
   /** It has been below for long enough, so its claims may preempt. */
   readonly isReclaiming: boolean;
   /** It has no claim just now. Each run makes a claim of its own, so the next may follow. */
-  readonly lapsesMs?: number | undefined;
-  readonly dueMs?: number | undefined;
+  readonly lapsesMs?: number;
+  readonly dueMs?: number;
 }
 
 export function pastUseKey(measure: Measure, role: string): string {

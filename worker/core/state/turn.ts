@@ -25,10 +25,10 @@ export interface Turn extends Counted {
   readonly random: Prng;
   readonly principal: Principal;
   /** Set during a call of a built-in framework. */
-  readonly authors?: readonly Author[] | undefined;
+  readonly authors?: readonly Author[];
   readonly effects: Effect[];
   /** Collects refused launches for the event log: they leave no Change. */
-  readonly refusedTasks?: RefusedTask[] | undefined;
+  readonly refusedTasks?: RefusedTask[];
 }
 
 export interface RefusedTask {

@@ -232,7 +232,7 @@ function validateShellCommand(
 
 function validateHttp(
   owner: string,
-  http: { readonly port: number; readonly path?: string | undefined } | undefined,
+  http: { readonly port: number; readonly path?: string } | undefined,
 ): string | undefined {
   if (http === undefined) return `${owner} is of type HTTP but has no 'http' field`;
   const { port, path } = http;

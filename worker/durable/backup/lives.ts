@@ -44,7 +44,7 @@ export interface LivesPorts {
 }
 
 interface Note {
-  readonly name?: string | undefined;
+  readonly name?: string;
   readonly next?: string;
   /** The import or restore did not happen, and the life goes on with the old rows. */
   readonly failure?: "INTERRUPTED" | "BAD_RECORDS";

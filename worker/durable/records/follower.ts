@@ -63,13 +63,13 @@ export interface RecordPorts {
   readonly runtime: Runtime;
   readonly hooks?: Pick<SenderPorts, "keys" | "network"> | undefined;
   /** Absent without a database. */
-  readonly history?: HistoryPort | undefined;
+  readonly history?: HistoryPort;
   /** Has another object write a little. Absent where no disk can fill up, as in memory. */
-  readonly tryWrite?: ((object: string) => Promise<unknown>) | undefined;
+  readonly tryWrite?: (object: string) => Promise<unknown>;
   /** Absent where the master does not look for the limits of a Cloudflare account. */
-  readonly freePlan?: LimitPort | undefined;
+  readonly freePlan?: LimitPort;
   /** The cluster's id in the directory, which outlasts imports and restores. */
   readonly clusterId: string;
   /** For tests. */
-  readonly logBounds?: LogBounds | undefined;
+  readonly logBounds?: LogBounds;
 }

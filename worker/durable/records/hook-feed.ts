@@ -18,11 +18,11 @@ import { type Chooser, chooserOf } from "./event-reads.ts";
 export type Progress = EventCursor &
   Pick<ListedHook, "delivered" | "last_delivered" | "gaps" | "failure" | "rejected"> & {
     /** How often the receiver has rejected the current message. */
-    readonly rejections?: number | undefined;
+    readonly rejections?: number;
     /** How many messages in a row were dropped. */
-    readonly drops?: number | undefined;
+    readonly drops?: number;
     /** The receiver has yet to get the `hook.gap` for the last rejected event. */
-    readonly owesGap?: boolean | undefined;
+    readonly owesGap?: boolean;
   };
 
 export interface Parcel {

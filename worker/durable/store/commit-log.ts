@@ -18,7 +18,7 @@ export interface Progress {
   readonly epoch: number;
   /** Of the epoch's commits, without what its checkpoint has logged again. */
   readonly weight: number;
-  readonly checkpoint?: Checkpoint | undefined;
+  readonly checkpoint?: Checkpoint;
 }
 
 interface Head {

@@ -114,14 +114,14 @@ function causeOfFailure({ message = "" }: LastStatus): Cause {
 }
 
 interface Work {
-  readonly retries?: number | undefined;
-  readonly requeue?: boolean | undefined;
+  readonly retries?: number;
+  readonly requeue?: boolean;
 }
 
 interface History {
   /** How many attempts were followed by RETRY, and how many by RELOCATE. */
-  readonly retriesUsed?: number | undefined;
-  readonly losses?: number | undefined;
+  readonly retriesUsed?: number;
+  readonly losses?: number;
   /** False only if it is certain that no task of this attempt has started. */
   readonly mayHaveRun: boolean;
 }

@@ -13,7 +13,7 @@ const COLLECT_MS = 5_000;
 export interface Batch {
   readonly offers: readonly mesos.Offer[];
   /** Set for backfill: whatever launches on these offers must end by then. */
-  readonly untilMs?: number | undefined;
+  readonly untilMs?: number;
   /** By claim id, the offers that were held for it. */
   readonly deliveries: ReadonlyMap<string, readonly mesos.Offer[]>;
   /** It has only what was kept for one claim, which no other work may use. */

@@ -47,32 +47,32 @@ export interface Wishes {
   /** Within each role, in launch order. */
   readonly pending: Iterable<Pending>;
   /** All of it, each instance counted once in a `count`. Called only while a fleet exists. */
-  readonly waiting?: (() => Iterable<Pending>) | undefined;
+  readonly waiting?: () => Iterable<Pending>;
   /** When `waiting` next changes although nothing happens. */
-  readonly waitingChangesMs?: number | undefined;
-  readonly budgets?: readonly sharing.Budget[] | undefined;
+  readonly waitingChangesMs?: number;
+  readonly budgets?: readonly sharing.Budget[];
   /** The claims for which the master should go on keeping what their tasks have left. */
-  readonly keep?: readonly sharing.Keep[] | undefined;
+  readonly keep?: readonly sharing.Keep[];
   /** One instance of each kind of work that runs first on an agent that enters service. */
-  readonly everyAgent?: readonly Pending[] | undefined;
+  readonly everyAgent?: readonly Pending[];
   /** The framework handles the inverse offers that announce a preemption. */
-  readonly wantsNotice?: boolean | undefined;
+  readonly wantsNotice?: boolean;
   /** How many rows were read for this, if that is more than it lists. */
-  readonly work?: number | undefined;
+  readonly work?: number;
 }
 
 /** What the master was last sent. Absent until the first REQUEST. */
 interface ClaimsRow extends Row {
   readonly digest: number;
   /** Of the demand, if there was any. */
-  readonly demandDigest?: number | undefined;
+  readonly demandDigest?: number;
   readonly claims: readonly Standing[];
 }
 
 interface Standing {
   readonly id: string;
   /** Agents where resources were held for it, and it could not use them. */
-  readonly avoided?: Avoided | undefined;
+  readonly avoided?: Avoided;
   /** Its work was last stated with the place FIRM. */
   readonly isFirm?: true;
 }
@@ -89,7 +89,7 @@ interface Size {
   isDue: boolean;
   /** The instances of the rest. */
   others: number;
-  shortestSeconds?: number | undefined;
+  shortestSeconds?: number;
 }
 
 export class Claims {

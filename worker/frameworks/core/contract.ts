@@ -65,7 +65,7 @@ export interface ColdTable<Value> {
 export interface KeyRange {
   readonly prefix?: string;
   /** Begins beyond this key, in the direction of the order. */
-  readonly after?: string | undefined;
+  readonly after?: string;
   readonly order?: "ASCENDING" | "DESCENDING";
   readonly limit: number;
 }
@@ -82,9 +82,9 @@ export type Input<K extends Kinds> =
   /** The first input after `load`. `frameworkId` is set if the subscription still stands. */
   | {
       readonly type: "RESTARTED";
-      readonly frameworkId?: string | undefined;
+      readonly frameworkId?: string;
       /** A backup has just replaced the rows, so they may be older than the cluster. */
-      readonly isImported?: boolean | undefined;
+      readonly isImported?: boolean;
     }
   | { readonly type: "EVENTS"; readonly events: readonly MasterEvent[] }
   | { readonly type: "DISCONNECTED" }
@@ -103,7 +103,7 @@ export interface Outcome<K extends Kinds> {
   readonly changes: readonly Change[];
   readonly effects: readonly Effect<K>[];
   /** The answer to a COMMAND. */
-  readonly reply?: K["reply"] | undefined;
+  readonly reply?: K["reply"];
 }
 
 export type Effect<K extends Kinds> =

@@ -30,9 +30,9 @@ interface Report {
   /** One for each entry. */
   readonly authors: readonly Author[];
   /** Without `launched`. Undefined without entries. */
-  readonly digest?: number | undefined;
+  readonly digest?: number;
   /** It repeats the last report, so the caller must ask again at this time. */
-  readonly staleUntilMs?: number | undefined;
+  readonly staleUntilMs?: number;
 }
 
 interface Group {

@@ -64,7 +64,7 @@ export function exitCodeOf(task: Pick<mesos.TaskStatus, "state" | "message">): n
  */
 export function askAgainAtMs(
   nowMs: number,
-  { hasArrived }: { readonly hasArrived?: boolean | undefined },
+  { hasArrived }: { readonly hasArrived?: boolean },
 ): number {
   return nowMs + (hasArrived ? 30 * 60_000 : 60_000);
 }

@@ -31,48 +31,48 @@ export interface Pending {
   /** How many instances to hold resources for. */
   readonly count: number;
   /** Further instances, for which the master may preempt or catch up. */
-  readonly backlog?: number | undefined;
+  readonly backlog?: number;
   /** The instances of other work of the same size, which has no claim of its own. */
-  readonly similar?: number | undefined;
+  readonly similar?: number;
   /** The claim is made with these rights. */
   readonly author: Author;
-  readonly user?: string | undefined;
+  readonly user?: string;
   /** When it became ready to launch. */
   readonly sinceMs: number;
   /** How long it waits for an offer before it is claimed. Default: `CLAIM_AFTER_MS`. */
-  readonly claimAfterMs?: number | undefined;
+  readonly claimAfterMs?: number;
   /** The master may be keeping resources under its id, so it needs a claim of its own. */
-  readonly isKept?: boolean | undefined;
+  readonly isKept?: boolean;
   /** Up to `count` instances may each borrow the CPUs of one of these tasks. Only for services. */
   readonly loans?: { readonly count: number; readonly lenders: readonly string[] } | undefined;
   /** It may preempt up to its role's fair share, whatever the policy says. Only for services. */
-  readonly reclaims?: boolean | undefined;
+  readonly reclaims?: boolean;
   /** Its instances reserve their resources before they start. */
-  readonly reserves?: boolean | undefined;
+  readonly reserves?: boolean;
   /** All instances start at once, or none. Such work is claimed without delay. */
-  readonly together?: boolean | undefined;
-  readonly perAgent?: number | undefined;
+  readonly together?: boolean;
+  readonly perAgent?: number;
   /** The time limit of its tasks, with the grace period. Only work that has one may backfill. */
-  readonly limitSeconds?: number | undefined;
+  readonly limitSeconds?: number;
   /** The shortest such limit among it and the work in `similar`. */
-  readonly shortestSeconds?: number | undefined;
+  readonly shortestSeconds?: number;
   /**
    * FIRM: it stays first in its role, unless work with a higher priority arrives. OPEN: other work
    * that is waiting may yet go first. Without either, the order depends only on what arrives.
    */
-  readonly place?: "FIRM" | "OPEN" | undefined;
+  readonly place?: "FIRM" | "OPEN";
   /** When all of it is stopped, whether it has started or not. */
-  readonly deadlineMs?: number | undefined;
+  readonly deadlineMs?: number;
   /** When a retry set that deadline. */
-  readonly retriedMs?: number | undefined;
+  readonly retriedMs?: number;
   /** The ids of the only agents that it can use. */
-  readonly agents?: readonly string[] | undefined;
+  readonly agents?: readonly string[];
   /** The ids of agents that it cannot use. Only for demand, which new machines must match. */
-  readonly avoided?: ReadonlySet<string> | undefined;
+  readonly avoided?: ReadonlySet<string>;
   /** Where its other instances run. Called only for a constraint that counts them. */
-  readonly spread?: (() => Spread) | undefined;
+  readonly spread?: () => Spread;
   /** Likewise, but only the instances that stay, and how many there should be. For demand. */
-  readonly peers?: (() => Peers) | undefined;
+  readonly peers?: () => Peers;
 }
 
 /** What a claim depends on besides its work. */

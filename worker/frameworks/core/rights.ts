@@ -14,9 +14,9 @@ import type { Author } from "./contract.ts";
 export interface Owned {
   readonly role: string;
   /** The principal that created it. */
-  readonly owner?: string | undefined;
+  readonly owner?: string;
   /** Absent or empty: the agent's own user. */
-  readonly user?: string | undefined;
+  readonly user?: string;
 }
 
 /** What a definition asks for. */
@@ -25,8 +25,8 @@ export interface Claims {
   /** The user of each container. Undefined or empty: the agent's own. */
   readonly users: readonly (string | undefined)[];
   /** The names of the cluster's secrets that it refers to. */
-  readonly secrets?: readonly string[] | undefined;
-  readonly hasPersistentVolumes?: boolean | undefined;
+  readonly secrets?: readonly string[];
+  readonly hasPersistentVolumes?: boolean;
 }
 
 export function authorOf({ value, kind, roles, proof }: Identity): Author {

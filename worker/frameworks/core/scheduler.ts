@@ -31,7 +31,7 @@ export interface Hooks<K extends SchedulerKinds, T extends Turn<K>>
   begin(turn: Turn<K>, input: Input<K>): T;
   onCommand(turn: T, caller: Caller, command: K["command"]): K["reply"];
   onTimer(turn: T): void;
-  onRestart(turn: T, restart: { readonly isImported?: boolean | undefined }): void;
+  onRestart(turn: T, restart: { readonly isImported?: boolean }): void;
   onDisconnect?(turn: T): void;
   onUpdate(turn: T, status: mesos.TaskStatus): void;
   onEvent?(turn: T, event: OtherEvent): void;

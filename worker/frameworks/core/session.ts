@@ -35,11 +35,11 @@ const KEY = "session";
 
 /** What has to outlast the object's sleep. */
 interface SessionRow extends Row {
-  readonly homeRegion?: string | undefined;
+  readonly homeRegion?: string;
   readonly isReconciling: boolean;
   readonly fleets?: Exclude<FleetsNotice, "NONE"> | undefined;
-  readonly fleetStartSeconds?: number | undefined;
-  readonly unfitClaims?: readonly string[] | undefined;
+  readonly fleetStartSeconds?: number;
+  readonly unfitClaims?: readonly string[];
 }
 
 /** The batch of offers that is being answered. */

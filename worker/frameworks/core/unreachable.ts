@@ -21,9 +21,9 @@ export const FLEET_NEWS_MS = 300_000;
 export interface Absence {
   readonly sinceMs: number;
   /** Set for `FLEET_NEWS_MS` on a temporary machine. */
-  readonly awaitsFleet?: true | undefined;
-  readonly extendedToMs?: number | undefined;
-  readonly isOverdue?: true | undefined;
+  readonly awaitsFleet?: true;
+  readonly extendedToMs?: number;
+  readonly isOverdue?: true;
 }
 
 export function newAbsence({ fleetKind }: Site, nowMs: number): Absence {

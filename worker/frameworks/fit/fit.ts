@@ -50,7 +50,7 @@ export interface FitContext {
 
 export interface Fit extends RunFit {
   /** For work that waits. A plan has only the sentence. */
-  readonly line?: Line | undefined;
+  readonly line?: Line;
 }
 
 type Kind = Pick<Work, "servesAgent">;

@@ -39,7 +39,7 @@ export interface Work {
   readonly needs: Needs;
   readonly instances: number;
   /** The work runs on every agent, whatever a fleet's terms. */
-  readonly servesAgent?: boolean | undefined;
+  readonly servesAgent?: boolean;
 }
 
 export class FleetRoom {

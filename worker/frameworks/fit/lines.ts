@@ -18,7 +18,7 @@ export interface Line {
 
 export interface Reason {
   /** Undefined if `details` begins with the cause. */
-  readonly line?: Line | undefined;
+  readonly line?: Line;
   readonly details: string;
 }
 

@@ -41,7 +41,7 @@ export interface FeedPorts {
 interface Note {
   readonly salt: string;
   readonly relays: readonly RelayId[];
-  readonly version?: string | undefined;
+  readonly version?: string;
 }
 
 interface Follower {

@@ -18,7 +18,7 @@ const CALLS_PER_EXCHANGE = 200;
 const LENGTH_PER_EXCHANGE = 4 * 1024 * 1024;
 
 interface Note {
-  readonly frameworkId?: string | undefined;
+  readonly frameworkId?: string;
   readonly standing?: { readonly name: string; readonly demand: Demand } | undefined;
 }
 

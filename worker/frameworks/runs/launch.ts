@@ -107,8 +107,8 @@ export function needsOf(definition: RunDefinition): Needs {
 interface Attempt {
   readonly frameworkId: string;
   readonly runId: string;
-  readonly runNumber?: number | undefined;
-  readonly lastNumber?: number | undefined;
+  readonly runNumber?: number;
+  readonly lastNumber?: number;
   /** From 1. */
   readonly attempt: number;
   /** The instance's, from 1. */
@@ -116,8 +116,8 @@ interface Attempt {
   /** Including this one. */
   readonly launches: number;
   /** Until the run's time limit. */
-  readonly leftMs?: number | undefined;
-  readonly parameter?: string | undefined;
+  readonly leftMs?: number;
+  readonly parameter?: string;
 }
 
 /** Task ids are `RUN[.INSTANCE][_tryN][.TASK]`, so a plain run and its task have the same id. */

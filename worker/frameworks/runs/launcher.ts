@@ -14,7 +14,7 @@ export interface GangMember {
   readonly address: string;
   /** Allocated to the member, and not used by its command. */
   readonly port: number;
-  readonly hostname?: string | undefined;
+  readonly hostname?: string;
   readonly cpus: number;
 }
 

@@ -57,7 +57,7 @@ export function passedParameters({ parameters }: Docker): readonly mesos.Paramet
 /** The parameter `net` wins over `networks`, as it does on Docker's command line. */
 export function dockerNetwork({ container, networks }: TaskFields): {
   readonly network: mesos.ContainerInfoDockerInfoNetwork;
-  readonly name?: string | undefined;
+  readonly name?: string;
 } {
   const given = container?.docker?.parameters.findLast(isNetwork)?.value;
   const { mode = "host", name } = networks[0] ?? {};

@@ -40,8 +40,8 @@ export const backoff = v.optional(
 );
 
 export function* eachProblems(given: {
-  readonly each?: readonly string[] | undefined;
-  readonly instances?: number | undefined;
+  readonly each?: readonly string[];
+  readonly instances?: number;
 }): Problems {
   const [length, count] = [given.each?.length, given.instances];
   if (length === 0) yield ["/each", "must not be empty"];

@@ -11,14 +11,14 @@ import { fields, listOf, megabytes, oneOf, spelled, textThat, whole } from "./sc
 import { name, path, port, secretSource, volumeName, word } from "./task-schema.ts";
 
 export interface Port extends HostPort {
-  readonly hostPort?: number | undefined;
+  readonly hostPort?: number;
 }
 
 export type Mount =
   | RunVolume
   | v.InferOutput<typeof sharedMount>
   | { readonly secret: string; readonly path: string }
-  | { readonly name: string; readonly size: number; readonly path?: string | undefined };
+  | { readonly name: string; readonly size: number; readonly path?: string };
 
 const COMMANDS: { readonly [Kind in DefinitionKind]: string } = {
   service: "rimrock apply -f FILE",

@@ -8,9 +8,9 @@ import type { Document, Rewrite } from "./shorten.ts";
 
 /** What the rewrites read of a stored service or job. */
 interface Long {
-  readonly cmd?: string | undefined;
+  readonly cmd?: string;
   readonly args?: readonly string[];
-  readonly container?: Container | undefined;
+  readonly container?: Container;
   readonly fetch?: readonly Artifact[];
   readonly portDefinitions?: readonly Pick<PortMapping, "name" | "protocol">[] | undefined;
 }

@@ -21,7 +21,7 @@ export interface Surroundings {
   readonly variables: Readonly<Record<string, string>>;
   readonly ports: readonly BoundPort[];
   /** What the chosen agent cannot run. */
-  readonly agent?: AgentLimits | undefined;
+  readonly agent?: AgentLimits;
 }
 
 export type TaskBody = Pick<

@@ -21,7 +21,7 @@ const ISSUERS_MAX = 20;
 
 interface ProbeOptions {
   /** Absent where the objects are not the platform's. */
-  readonly probeObjects?: ProbeObjects | undefined;
+  readonly probeObjects?: ProbeObjects;
 }
 
 export function probeRoute({ probeObjects }: ProbeOptions): Handler<"POST /probe"> {

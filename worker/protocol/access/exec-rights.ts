@@ -12,7 +12,7 @@ export interface ExecRight {
   /** The role of the definition that has the command. */
   readonly role: string;
   /** In an answer: why the command must not run. */
-  readonly denial?: string | undefined;
+  readonly denial?: string;
 }
 
 const PREFIX = "rimrock.exec-rights ";

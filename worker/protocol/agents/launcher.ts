@@ -10,7 +10,7 @@ export interface LauncherMember {
   readonly address: string;
   readonly port: number;
   /** Its agent's, or a created machine's IP address. Earlier releases leave it out. */
-  readonly hostname?: string | undefined;
+  readonly hostname?: string;
   /** How many processes MPI starts there. */
   readonly slots: number;
 }

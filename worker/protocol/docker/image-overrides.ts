@@ -23,7 +23,7 @@ export interface ImageOverrides {
   readonly hosts: readonly { readonly name: string; readonly address: string }[];
   readonly tmpfs: readonly { readonly path: string; readonly options: string }[];
   /** Set if it is to run with Docker's defaults. */
-  readonly dockerDefaults?: DockerDefaults | undefined;
+  readonly dockerDefaults?: DockerDefaults;
 }
 
 const TMPFS_OPTION = /rw|(?:no)?exec|nosuid|nodev|noatime|size=\d+[kmgKMG%]?|(?:mode|uid|gid)=\d+/;

@@ -18,11 +18,7 @@ export const IMAGE_VOLUMES = "/.image-volumes";
 export const NOT_UPDATED = "The project's files were not updated";
 
 /** A task's warning has no code, and installed agents send this wording. */
-export function hasOldFiles({
-  warnings = [],
-}: {
-  readonly warnings?: readonly string[] | undefined;
-}): boolean {
+export function hasOldFiles({ warnings = [] }: { readonly warnings?: readonly string[] }): boolean {
   return warnings.some((it) => it.includes(NOT_UPDATED));
 }
 
@@ -33,7 +29,7 @@ export interface ArchiveIndex extends History {
    * Paths that were left out, which does not mean that they were deleted. The first entry is here
    * only for agents of format 14, so that they remove nothing.
    */
-  readonly kept?: readonly string[] | undefined;
+  readonly kept?: readonly string[];
   /**
    * The same in an archive up to format 13, which does not mark its data. Later ones list their
    * first entry here, so that an agent of those releases removes nothing.
@@ -44,11 +40,11 @@ export interface ArchiveIndex extends History {
 /** What each archive of a volume hands on to the next, since format 15. */
 export interface History {
   /** The files that an earlier archive had, and that stay in the volume without updates. */
-  readonly earlier?: readonly EarlierFile[] | undefined;
+  readonly earlier?: readonly EarlierFile[];
   /** Files that git tracked, and that were deleted. Only an archive with this removes any file. */
-  readonly deleted?: readonly string[] | undefined;
+  readonly deleted?: readonly string[];
   /** The volume may have got files that `earlier` lacks, as from an earlier release. */
-  readonly isPartial?: true | undefined;
+  readonly isPartial?: true;
 }
 
 /** `stamp` stands for the content. `isMissing`: a plan has said that the project lacks the file. */
@@ -60,20 +56,20 @@ export interface ArchiveEntry {
   readonly content: Content;
   readonly mode: number;
   /** Of a file. */
-  readonly bytes?: number | undefined;
+  readonly bytes?: number;
   /** User and group ID. Default: the container's. */
   readonly owner?: readonly [number, number] | undefined;
   /** Git tracks it, so it may be removed later. False if git only tracked an earlier content. */
-  readonly isTracked?: boolean | undefined;
+  readonly isTracked?: boolean;
   /** Agents of format 14 never remove it. If it is new and the volume has another, that stays. */
-  readonly isIgnored?: true | undefined;
+  readonly isIgnored?: true;
   /** Another file in its place is a conflict, despite `isIgnored`. */
-  readonly isRequired?: true | undefined;
+  readonly isRequired?: true;
   /**
    * Set if it only seeds the volume. Null for data. For an input that was saved from a container,
    * it is what the local folder has there.
    */
-  readonly local?: Content | null | undefined;
+  readonly local?: Content | null;
 }
 
 /** A file's digest, or a link's target. */

@@ -28,23 +28,23 @@ const HISTORY_LENGTH = 2_000_000;
 
 /** Without `ports`, the table has no room for the service, and readers must fetch it themselves. */
 export type ServiceEntry = Pick<ServiceEndpoints, "number" | "role" | "routes"> &
-  Partial<Pick<ServiceEndpoints, "ports">> & { readonly private?: PrivateEntry | undefined };
+  Partial<Pick<ServiceEndpoints, "ports">> & { readonly private?: PrivateEntry };
 
 /** For a service on the private network. */
 export interface PrivateEntry {
   readonly aliases: readonly string[];
   readonly published: readonly PortRoute[];
   /** Those with a `hostIp`. In `published`, an earlier release would open them on all addresses. */
-  readonly bound?: readonly PortRoute[] | undefined;
+  readonly bound?: readonly PortRoute[];
   /** The published ports on which its instances see their clients' addresses. */
-  readonly redirected?: readonly PublishedPort[] | undefined;
+  readonly redirected?: readonly PublishedPort[];
   /** With segments: the places of the ports that only an instance's own machine may use. */
-  readonly local?: readonly number[] | undefined;
+  readonly local?: readonly number[];
   /** The other ports, with the numbers that its instances of any version listen on. */
-  readonly shared?: readonly OpenPort[] | undefined;
-  readonly segments?: readonly Segment[] | undefined;
+  readonly shared?: readonly OpenPort[];
+  readonly segments?: readonly Segment[];
   /** With segments: the IDs of its instances, oldest first. A missing instance's is empty. */
-  readonly numbered?: readonly string[] | undefined;
+  readonly numbered?: readonly string[];
   /** The launches that have started, each as the instance's ID, a dot and its incarnation. */
   readonly running: readonly string[];
   /** The launches that its stable address prefers. */
@@ -57,7 +57,7 @@ export interface InstanceEntry extends Omit<InstanceHost, "id"> {
   /** The same ports on the private network, if its agent has WireGuard or it has segments. */
   readonly tunneled?: readonly (Address | null)[] | undefined;
   /** It counts among the members of a set. */
-  readonly isMember?: true | undefined;
+  readonly isMember?: true;
 }
 
 export type Entry = ServiceEntry | InstanceEntry | Peer;

@@ -37,12 +37,12 @@ export interface PeerReport {
   readonly machine: string;
   readonly range: string;
   /** The one that it had, which it keeps if possible. */
-  readonly subnet?: string | undefined;
+  readonly subnet?: string;
   /** Absent: it has no WireGuard. */
-  readonly publicKey?: string | undefined;
+  readonly publicKey?: string;
   readonly endpoint: string;
   /** A clause, while its tunnel cannot be set up. */
-  readonly problem?: string | undefined;
+  readonly problem?: string;
   readonly isRouter: boolean;
   /** The subnets of the peers with which handshakes succeed, and fail. A new peer is in neither. */
   readonly heard: readonly string[];
@@ -50,14 +50,14 @@ export interface PeerReport {
   /** By subnet, for the peers that it probes. Absent: the agent is of an earlier release. */
   readonly links?: Readonly<Record<string, ProbeState>> | undefined;
   /** The subnets of the peers that report it as dead. Listing them shows that it is not. */
-  readonly doubtedBy?: readonly string[] | undefined;
+  readonly doubtedBy?: readonly string[];
   readonly members: readonly PeerMember[];
 }
 
 export interface Peer extends PeerReport {
   readonly subnet: string;
   /** The control plane cannot reach it. Its peers may. */
-  readonly isLost?: boolean | undefined;
+  readonly isLost?: boolean;
 }
 
 export interface PeerMember {
@@ -65,24 +65,24 @@ export interface PeerMember {
   readonly project: string;
   /** As in `PrivateEntry`, or the task ID of a job or run. */
   readonly launch: string;
-  readonly service?: string | undefined;
+  readonly service?: string;
   /** That of a gang's member. */
-  readonly name?: string | undefined;
+  readonly name?: string;
   /** The principal of a tenant's job or run. */
-  readonly tenant?: string | undefined;
+  readonly tenant?: string;
   /** Those that it was launched in. Absent: it is in all. */
-  readonly segments?: readonly string[] | undefined;
+  readonly segments?: readonly string[];
   /** With segments: its hostname, if that is its container's ID. */
-  readonly host?: string | undefined;
+  readonly host?: string;
 }
 
 /** Asks whether a task may start in a project on this agent. */
 export interface Admission {
   readonly group: string;
   readonly role: string;
-  readonly service?: string | undefined;
+  readonly service?: string;
   /** For a job or run, from its task's terms. */
-  readonly author?: string | undefined;
+  readonly author?: string;
 }
 
 /** Subnets come from the first half of the range, and stable addresses from the second. */

@@ -28,7 +28,7 @@ export const FAULT_PATH_MAX = 200;
 /** Which requests fail, if not nearly all. */
 export type FaultExtent =
   /** `instanceId`: the instance that all of them went to. */
-  | { readonly type: "PART"; readonly instanceId?: string | undefined }
+  | { readonly type: "PART"; readonly instanceId?: string }
   /** Only one client's, to one path. */
   | { readonly type: "URL"; readonly path: string };
 

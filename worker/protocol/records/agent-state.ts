@@ -13,8 +13,8 @@ export function agentStateWord({
   off,
 }: {
   readonly state: string;
-  readonly obstacle?: string | undefined;
-  readonly off?: boolean | undefined;
+  readonly obstacle?: string;
+  readonly off?: boolean;
 }): string {
   if (off) return "off";
   if (state !== "OBSTRUCTED") return state.toLowerCase();

@@ -47,8 +47,8 @@ export function reasonText(reason: string): string {
 }
 
 interface Explained {
-  readonly reason?: string | undefined;
-  readonly message?: string | undefined;
+  readonly reason?: string;
+  readonly message?: string;
 }
 
 /** The status's message, which is more specific, or else its reason. */

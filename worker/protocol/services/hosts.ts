@@ -59,7 +59,7 @@ export function defaultPortOf(ports: readonly ServicePort[]): number | undefined
 export function portLabelsOf(
   labels: ServiceEndpoints["labels"],
   index: number,
-): { isEnabled: boolean; mode?: string | undefined; hosts: string[]; paths: string[] } {
+): { isEnabled: boolean; mode?: string; hosts: string[]; paths: string[] } {
   const label = (name: string) => labels[`HAPROXY_${index}_${name}`];
   return {
     isEnabled: TRUE.test(label("ENABLED")?.trim() ?? "true"),

@@ -2,7 +2,7 @@
 
 interface Named {
   readonly id: string;
-  readonly member?: number | undefined;
+  readonly member?: number;
 }
 
 /** Its number in a set, or else the start of its UUID. */

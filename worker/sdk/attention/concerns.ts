@@ -33,14 +33,14 @@ export interface Concern {
   readonly kind: ProblemName;
   readonly severity: "failed" | "away" | "waiting";
   /** A service fails its users, as when it has no ready instance. */
-  readonly outage?: true | undefined;
+  readonly outage?: true;
   readonly what: string;
   readonly why: string;
   /** `why` has the status message of a task, which is not Rimrock's own text. */
-  readonly isTaskMessage?: true | undefined;
-  readonly since?: Time | undefined;
+  readonly isTaskMessage?: true;
+  readonly since?: Time;
   /** When it stops being a problem, unless something fails again. */
-  readonly until?: Time | undefined;
+  readonly until?: Time;
   /** The next step, and the words after `rimrock` that take it. */
   readonly next: string;
   readonly command: readonly string[];
@@ -90,8 +90,8 @@ export function concern<K extends ProblemName>(
 /** The problems of a built-in framework's services or jobs, and how many are in each state. */
 export interface Findings {
   /** The agents that the failing services use. */
-  readonly agentIds?: readonly string[] | undefined;
-  readonly detachedVolumes?: number | undefined;
+  readonly agentIds?: readonly string[];
+  readonly detachedVolumes?: number;
   readonly concerns: readonly Concern[];
   /** Absent if there are too many to count. */
   readonly states: Counts | undefined;

@@ -52,13 +52,13 @@ export interface Survey {
     readonly [K in "services" | "jobs"]?: Counts | undefined;
   };
   /** How many of the DRAINED agents are off. */
-  readonly agents_off?: number | undefined;
+  readonly agents_off?: number;
   /** The number of fleets. With one, a cluster needs no agent while it is idle. */
-  readonly fleets?: number | undefined;
+  readonly fleets?: number;
   /** The copies that moves, restores and renames have left. They use disk space. */
-  readonly detached_volumes?: number | undefined;
+  readonly detached_volumes?: number;
   /** Set while a run or job waits, and services leave as many CPUs idle as it needs. */
-  readonly idle_cpus?: IdleCpus | undefined;
+  readonly idle_cpus?: IdleCpus;
   /** Sentences about what could not be checked. */
   readonly unchecked: readonly string[];
 }

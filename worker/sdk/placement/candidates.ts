@@ -28,7 +28,7 @@ interface Candidate {
   readonly site: Site;
   /** Decides between agents with equally many instances. */
   readonly placed: number;
-  readonly fleet?: FleetTerms | undefined;
+  readonly fleet?: FleetTerms;
 }
 
 export interface Preferences<C> {

@@ -5,7 +5,7 @@ const LEAD_MS = 300_000;
 export interface Closure {
   readonly fromMs: number;
   /** Undefined if the maintenance has no end. */
-  readonly untilMs?: number | undefined;
+  readonly untilMs?: number;
 }
 
 /** When a task may not start on an agent. One without a time limit counts as five minutes long. */
@@ -18,7 +18,7 @@ export function closureOf({ start, duration }: mesos.Unavailability, limitMs = L
 /** Undefined if the task may start now. `phrase` completes "Agent node1 is …". */
 export function maintenanceConflict(
   window: mesos.Unavailability | undefined,
-  { nowMs, limitMs }: { readonly nowMs: number; readonly limitMs?: number | undefined },
+  { nowMs, limitMs }: { readonly nowMs: number; readonly limitMs?: number },
 ): { readonly phrase: string; readonly untilMs: number } | undefined {
   if (window === undefined) return undefined;
   const { fromMs, untilMs = Infinity } = closureOf(window, limitMs);

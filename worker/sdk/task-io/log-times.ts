@@ -46,7 +46,7 @@ export class LineDates {
 }
 
 /** Oldest first. */
-export function byTime<T extends { readonly timeMs?: number | undefined }>(a: T, b: T): number {
+export function byTime<T extends { readonly timeMs?: number }>(a: T, b: T): number {
   return (a.timeMs ?? 0) - (b.timeMs ?? 0);
 }
 

@@ -17,18 +17,18 @@ const PIECE_BYTES = 64 * 1024;
 const LINE_FEED = 0x0a;
 
 export interface TimeRange {
-  readonly sinceMs?: number | undefined;
-  readonly untilMs?: number | undefined;
+  readonly sinceMs?: number;
+  readonly untilMs?: number;
 }
 
 export interface LogOptions extends TimeRange, Pick<FollowOptions, "ended" | "signal" | "onGap"> {
   readonly follow: boolean;
   /** Lines; undefined: all. */
-  readonly tail?: number | undefined;
+  readonly tail?: number;
   /** From `readMarks`. Bytes beyond them are dated as they arrive. */
   readonly marks?: readonly OutputMark[];
   /** From `readFirstPieces`, with the same `tail` and `sinceMs`. The log continues after it. */
-  readonly first?: FirstPiece | undefined;
+  readonly first?: FirstPiece;
   /** Many logs are read side by side. */
   readonly isOneOfMany?: boolean;
 }

@@ -5,9 +5,7 @@ import { stateWord } from "./states.ts";
 
 export interface TaskCondition {
   readonly state: string;
-  readonly status?:
-    | { readonly healthy?: boolean | undefined; readonly exit_code?: number | undefined }
-    | undefined;
+  readonly status?: { readonly healthy?: boolean; readonly exit_code?: number } | undefined;
 }
 
 /** Without the prefix TASK_. A running task that fails its health check is UNHEALTHY. */

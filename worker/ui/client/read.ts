@@ -8,9 +8,9 @@ import { Store } from "./store.ts";
 
 export interface Read<T> {
   /** The latest answer. It stays while a later read runs or fails, even for other `keys`. */
-  readonly data?: T | undefined;
+  readonly data?: T;
   readonly readMs?: number;
-  readonly error?: Error | undefined;
+  readonly error?: Error;
   /** Whether `data` or `error` belongs to the present `keys`. */
   readonly isCurrent: boolean;
   refresh(): void;
@@ -24,7 +24,7 @@ export interface ReadOptions {
   /** A framework may learn of an event after the page does, so a second read follows. */
   readonly isOfFramework?: boolean;
   /** For what the stream does not report: offers, measurements and the passing of time. */
-  readonly everyMs?: number | undefined;
+  readonly everyMs?: number;
 }
 
 /** The latest read that was refused for its credentials: the session may have ended. */

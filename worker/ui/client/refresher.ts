@@ -10,7 +10,7 @@ export interface RefresherOptions {
   read(): Promise<"DONE" | "RETRY">;
   /** Call `resume` when this may have become false. */
   isSuspended(): boolean;
-  readonly everyMs?: number | undefined;
+  readonly everyMs?: number;
 }
 
 export class Refresher {

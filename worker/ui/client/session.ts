@@ -13,7 +13,7 @@ import { Store } from "./store.ts";
 export type Session =
   | { readonly state: "UNKNOWN" }
   | { readonly state: "IN"; readonly caller?: rimrock.Caller }
-  | { readonly state: "OUT"; readonly why?: string | undefined };
+  | { readonly state: "OUT"; readonly why?: string };
 
 export const session = new Store<Session>({ state: "UNKNOWN" });
 

@@ -17,7 +17,7 @@ const types = [...new Set(eventTypes.map((type) => type.replace(/\..*/, "")))].f
 
 /** Outlasts a restart of the stream. */
 interface Outage {
-  sinceMs?: number | undefined;
+  sinceMs?: number;
 }
 
 const BATCH_MS = 10;

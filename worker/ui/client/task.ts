@@ -5,7 +5,7 @@ import { type Read, useRead } from "./read.ts";
 export interface TaskName {
   readonly framework: string;
   readonly id: string;
-  readonly run?: number | undefined;
+  readonly run?: number;
 }
 
 export function useTask({ framework, id, run }: TaskName): Read<{ task: TaskRecord | undefined }> {

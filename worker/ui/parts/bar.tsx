@@ -7,8 +7,8 @@ interface BarProps {
   readonly name: string;
   readonly total: number | undefined;
   readonly allocated: number | undefined;
-  readonly offered?: number | undefined;
-  readonly measured?: number | undefined;
+  readonly offered?: number;
+  readonly measured?: number;
 }
 
 export function Bar({ name, total = 0, allocated = 0, offered = 0, measured }: BarProps) {

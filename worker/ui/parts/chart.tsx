@@ -37,17 +37,17 @@ interface ChartProps {
   /** Seconds since 1970. */
   readonly time: readonly number[];
   /** Where the time axis begins and ends, for charts that share it. Default: as `time` does. */
-  readonly period?: Period | undefined;
+  readonly period?: Period;
   /** One that is always zero is left out. */
   readonly lines: readonly Line[];
   /** Piles up the filled lines, the first at the bottom. */
   readonly isStacked?: boolean;
   /** The caption, on the left and on the right. */
-  readonly title?: string | undefined;
+  readonly title?: string;
   readonly note?: Child;
   /** The legend has only the names, without the latest amounts. */
-  readonly hidesLatest?: boolean | undefined;
-  readonly height?: number | undefined;
+  readonly hidesLatest?: boolean;
+  readonly height?: number;
 }
 
 const MARKS = {

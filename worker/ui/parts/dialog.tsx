@@ -38,8 +38,8 @@ interface ConfirmProps {
   /** False until the fields are valid and the consequence is shown. */
   readonly isReady?: boolean;
   /** What must be typed first. */
-  readonly typed?: string | undefined;
-  readonly command?: readonly string[] | undefined;
+  readonly typed?: string;
+  readonly command?: readonly string[];
   /** Resolves with the sentence that reports success. A failure keeps the dialog open. */
   act(): Promise<string>;
   readonly children?: Child;

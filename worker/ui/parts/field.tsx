@@ -4,8 +4,8 @@ import { fieldValue } from "./dialog.tsx";
 
 interface FieldProps {
   readonly label: string;
-  readonly initial?: string | undefined;
-  readonly hint?: string | undefined;
+  readonly initial?: string;
+  readonly hint?: string;
   readonly isSecret?: boolean;
   /** A single-line field would drop the line breaks of `initial`. */
   readonly isMultiline?: boolean;

@@ -55,7 +55,7 @@ interface AgentChoiceProps {
   readonly label?: string;
   /** The text of the first option, whose value is empty. */
   readonly placeholder: string;
-  readonly exceptId?: string | undefined;
+  readonly exceptId?: string;
   onAgent(id: string): void;
 }
 

@@ -25,7 +25,7 @@ interface PageProps {
   /** The object's `State`. */
   readonly badge?: Child;
   /** The key facts, in a strip below the title. */
-  readonly properties?: Labeled | undefined;
+  readonly properties?: Labeled;
   /** One line below the title. */
   readonly summary?: Child;
   /** The words after `rimrock` that show the same. */

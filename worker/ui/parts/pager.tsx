@@ -17,7 +17,7 @@ export function usePager(filters: object = {}) {
   );
   return {
     cursor: cursors.at(-1),
-    buttons: ({ data }: Read<{ readonly next?: string | undefined }>) => (
+    buttons: ({ data }: Read<{ readonly next?: string }>) => (
       <p class="controls">
         {cursors.length > 0 && button("Previous page", cursors.slice(0, -1))}
         {data?.next && button("Next page", [...cursors, data.next])}

@@ -32,7 +32,7 @@ interface QueueTableProps {
   /** For a narrow panel: only who waits, and why. */
   readonly isBrief?: boolean;
   /** The team whose page this is, which the rows need not repeat. */
-  readonly team?: string | undefined;
+  readonly team?: string;
 }
 
 export function QueueTable({ claims, isBrief, team }: QueueTableProps) {

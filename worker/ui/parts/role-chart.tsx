@@ -18,18 +18,18 @@ const BANDS = 6;
 interface RoleChartProps {
   readonly resource: string;
   /** An age such as "1d". Default: an hour. */
-  readonly range?: string | undefined;
+  readonly range?: string;
   /** Shows only this role, with the roles below it. */
-  readonly role?: string | undefined;
-  readonly guarantee?: number | undefined;
-  readonly limit?: number | undefined;
+  readonly role?: string;
+  readonly guarantee?: number;
+  readonly limit?: number;
   /** Default: the resource's name, or the role's. */
-  readonly title?: string | undefined;
+  readonly title?: string;
   /** Adds what all tasks used, which is not measured by role. */
   readonly showsUse?: boolean;
   /** Beside the three numbers, which also count idle reservations and room kept for restarts. */
   readonly hidesLatest?: boolean;
-  readonly height?: number | undefined;
+  readonly height?: number;
 }
 
 export function RoleChart(props: RoleChartProps) {

@@ -9,8 +9,8 @@ export function State({
   mark = stateMark(state),
 }: {
   readonly state: string;
-  readonly word?: string | undefined;
-  readonly mark?: Mark | undefined;
+  readonly word?: string;
+  readonly mark?: Mark;
 }) {
   return <span class={`mark ${mark}`}>{word}</span>;
 }

@@ -11,11 +11,11 @@ import { Empty } from "./page.tsx";
 
 interface UseChartsProps {
   /** The tasks of a service, or those on an agent. */
-  readonly service?: { readonly id: string; readonly framework_id?: string | undefined };
+  readonly service?: { readonly id: string; readonly framework_id?: string };
   readonly agent?: string;
   /** An age such as "1d". Default: an hour. */
-  readonly range?: string | undefined;
-  readonly period?: Period | undefined;
+  readonly range?: string;
+  readonly period?: Period;
 }
 
 export function UseCharts({ service, agent, range, period }: UseChartsProps) {

@@ -63,10 +63,10 @@ export interface Change {
   readonly count: number;
   readonly topic: Topic;
   /** The line reads `lead subject action`, with a link on the subject. */
-  readonly lead?: string | undefined;
+  readonly lead?: string;
   readonly subject: string;
   readonly action: string;
-  readonly detail?: string | undefined;
+  readonly detail?: string;
 }
 
 type Group = [newest: ClusterEvent, ...earlier: ClusterEvent[]];

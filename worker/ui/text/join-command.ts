@@ -6,7 +6,7 @@ export interface Joining {
   /** The cluster's URL. */
   readonly master: string;
   /** Undefined if the cluster admits any agent. */
-  readonly token?: string | undefined;
+  readonly token?: string;
   readonly name?: string;
   readonly attributes?: string;
 }

@@ -123,7 +123,7 @@ export class Inventory {
 
 function saved(
   label: string | undefined,
-  stored: { text: string; role?: string | undefined; secrets: readonly (string | undefined)[] },
+  stored: { text: string; role?: string; secrets: readonly (string | undefined)[] },
 ): SavedDefinition {
   const { text, role = "*", secrets } = stored;
   return {

@@ -27,11 +27,11 @@ export interface Candidate {
   readonly id: string;
   /** Other names. An earlier list takes precedence within the kind. */
   readonly names?: readonly (readonly string[])[];
-  readonly state?: string | undefined;
+  readonly state?: string;
   /** If people see another word than the `state` of `--json`. */
   readonly word?: string;
   /** What is wrong with an agent that still accepts tasks. */
-  readonly fault?: string | undefined;
+  readonly fault?: string;
   /** It has finished or is gone, so a live object of the same name takes precedence. */
   readonly isPast?: boolean;
 }

@@ -22,7 +22,7 @@ export interface Demand {
   readonly abilities?: readonly Ability[];
   readonly gpuConstraints?: readonly Constraint[];
   /** When the run times out. */
-  readonly deadlineMs?: number | undefined;
+  readonly deadlineMs?: number;
 }
 
 export interface Misfit {

@@ -11,8 +11,8 @@ import { placeOf } from "../../toolkit/tasks/task-place.ts";
 import { ExecSession, terminalOf } from "../exec.ts";
 
 export interface SessionFlags {
-  readonly interactive?: boolean | undefined;
-  readonly tty?: boolean | undefined;
+  readonly interactive?: boolean;
+  readonly tty?: boolean;
   /** Allows a gang with a launcher, whose first member then has the session. */
   readonly entersFirst?: boolean;
 }

@@ -39,7 +39,7 @@ Otherwise it works like "rimrock files get", and writes nothing outside DIRECTOR
 interface Wanted {
   /** From `pathInSandbox`. */
   readonly paths: readonly string[];
-  readonly directory?: string | undefined;
+  readonly directory?: string;
   readonly force: boolean;
 }
 

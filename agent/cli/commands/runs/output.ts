@@ -25,7 +25,7 @@ const NEVER_STARTED: readonly mesos.TaskState[] = ["TASK_ERROR", "TASK_DROPPED"]
 export interface OutputChoice extends LogChoice {
   /** Only the instances that have failed or were killed. */
   readonly failed?: boolean;
-  readonly instance?: number | undefined;
+  readonly instance?: number;
   /** Also prints STATE events. */
   readonly showsStates?: boolean;
 }
@@ -62,7 +62,7 @@ export async function runningTask(
   context: CommandContext,
   id: string,
   signal: AbortSignal,
-  { previous, explains }: { readonly previous?: mesos.Task | undefined; readonly explains?: true },
+  { previous, explains }: { readonly previous?: mesos.Task; readonly explains?: true },
 ): Promise<mesos.Task | undefined> {
   const explain = explains ? waitExplainer(context, signal) : () => {};
   const found = new AbortController();

@@ -40,7 +40,7 @@ to be promoted, and ${EXIT_TIMEOUT} after --timeout. Ctrl-C and --timeout do not
 /** Ends a command that may have begun a deployment. With --json, prints the answer. */
 export async function conclude(
   context: CommandContext,
-  answer: { readonly deployment?: Deployment | undefined },
+  answer: { readonly deployment?: Deployment },
   { wait, timeout }: FlagValues<typeof waitFlags>,
 ): Promise<number> {
   const { deployment } = answer;

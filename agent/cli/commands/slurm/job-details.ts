@@ -28,7 +28,7 @@ export interface JobRow extends Job {
   readonly hasStepLine?: boolean;
   /** For each of `tasks`. Undefined where nothing was measured. */
   readonly usage?: readonly (TaskUse | undefined)[];
-  readonly expectedStartMs?: number | undefined;
+  readonly expectedStartMs?: number;
   /** What it still waits for, as Slurm writes it. */
   readonly awaited?: string;
   /** A fleet is starting a machine that suits it. */

@@ -52,7 +52,7 @@ export interface Job {
   /** From 1, for one task of an array. */
   readonly instance?: number;
   /** Set if `tasks` were loaded. */
-  readonly frameworkId?: string | undefined;
+  readonly frameworkId?: string;
 }
 
 /** `7`, `7_3` or `7_[1-3]`. */
@@ -129,8 +129,8 @@ function isArray(run: ListedRun): boolean {
 }
 
 interface Search {
-  readonly ids?: readonly JobId[] | undefined;
-  readonly names?: readonly string[] | undefined;
+  readonly ids?: readonly JobId[];
+  readonly names?: readonly string[];
   readonly isLive?: boolean;
 }
 
@@ -206,7 +206,7 @@ export function parseStates(words: readonly string[] | undefined): readonly stri
 
 interface Detail {
   /** Keeps only these tasks of arrays. */
-  readonly ids?: readonly JobId[] | undefined;
+  readonly ids?: readonly JobId[];
   /** Without it, `tasks` may be empty, which saves a request for each job. */
   readonly needsTasks: boolean;
   /** Gives each pending task of an array its own row. */

@@ -24,7 +24,7 @@ interface Entry {
   readonly weight?: number;
   readonly shares?: number;
   readonly usage?: number;
-  readonly cpuSeconds?: number | undefined;
+  readonly cpuSeconds?: number;
 }
 
 const decimal = (value: number | undefined): string =>

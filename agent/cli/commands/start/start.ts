@@ -201,7 +201,7 @@ function checkContainerizer(
 }
 
 function routerChoice(values: {
-  router?: string | undefined;
+  router?: string;
   port: number;
   agents: number;
   temporary: boolean;

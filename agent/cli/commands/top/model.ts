@@ -7,8 +7,8 @@ export interface Model {
   /** One screenful, from `query.offset` on. */
   readonly rows: readonly Row[];
   /** Undefined until the first page has arrived. */
-  readonly count?: number | undefined;
-  readonly isPartial?: boolean | undefined;
+  readonly count?: number;
+  readonly isPartial?: boolean;
   readonly selected: number;
   readonly mode:
     | { readonly type: "LIST" | "FILTER" | "HELP" | "QUIT" }
@@ -16,9 +16,9 @@ export interface Model {
     | { readonly type: "ASK"; readonly command: RowCommand; readonly typed: string }
     | { readonly type: "RUN"; readonly command: RowCommand };
   /** Why the rows are not current. */
-  readonly problem?: string | undefined;
+  readonly problem?: string;
   /** The table that Enter came from, and Esc returns to. */
-  readonly parent?: Model | undefined;
+  readonly parent?: Model;
 }
 
 export const LIST = { type: "LIST" } as const;

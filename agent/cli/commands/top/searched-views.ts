@@ -43,7 +43,7 @@ const TASK_STATES = { active: ["live"], all: undefined, problems: ["faulty"] } a
 type Task = Pick<ListedTask, (typeof TASK_FIELDS)[number] | "measured">;
 
 /** For each resource, the amount in the sort map `map`, and then what is measured of it. */
-function resourceColumns<Item extends { readonly measured?: Measured | undefined }>(
+function resourceColumns<Item extends { readonly measured?: Measured }>(
   map: string,
   hasGpus: (item: Item) => boolean,
   cell: (item: Item, name: string) => string,

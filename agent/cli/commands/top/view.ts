@@ -15,12 +15,12 @@ export interface Owner {
 
 export interface Query {
   readonly kind: Kind;
-  readonly text?: string | undefined;
+  readonly text?: string;
   /** A column's `sort`, or that reversed by adding or removing a leading minus. */
-  readonly sort?: string | undefined;
+  readonly sort?: string;
   /** `active` leaves out finished tasks, runs and frameworks. */
   readonly scope: "active" | "all" | "problems";
-  readonly owner?: Owner | undefined;
+  readonly owner?: Owner;
   readonly offset: number;
 }
 
@@ -41,7 +41,7 @@ export interface Row {
   /** Shown below the table while the row is selected. */
   readonly detail: string;
   readonly commands: readonly RowCommand[];
-  readonly owner?: Owner | undefined;
+  readonly owner?: Owner;
 }
 
 export interface Column {

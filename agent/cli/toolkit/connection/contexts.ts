@@ -32,7 +32,7 @@ export interface StoredContext extends Login {
 }
 
 export interface Contexts {
-  readonly current?: string | undefined;
+  readonly current?: string;
   readonly contexts: readonly StoredContext[];
 }
 
@@ -85,7 +85,7 @@ function writePrivate(environment: Environment, name: string, text: string): str
  */
 export function saveContext(
   environment: Environment,
-  context: Omit<StoredContext, "name"> & { readonly name?: string | undefined },
+  context: Omit<StoredContext, "name"> & { readonly name?: string },
 ): { readonly name: string; readonly path: string } {
   const { host, pathname } = new URL(context.url);
   const name = context.name || `${host}${pathname.replace("/c/", "/").replace(/\/+$/, "")}`;

@@ -38,7 +38,7 @@ export interface ChosenTarget {
   readonly target: Target;
   readonly source: CommandContext["master"]["source"];
   /** Set if the credentials come from a context. */
-  readonly contextName?: string | undefined;
+  readonly contextName?: string;
 }
 
 /** Ends the command if flags, variables or files are wrong. */

@@ -32,9 +32,9 @@ export interface KnownAgent {
   readonly since: string | undefined;
   readonly why: string | undefined;
   /** Mesos' lists omit it, so `knownAgents` has it only for an agent that is unavailable. */
-  readonly fleet?: string | undefined;
+  readonly fleet?: string;
   /** Its fleet has switched the machine off. `state` is then DRAINED. */
-  readonly off?: true | undefined;
+  readonly off?: true;
   readonly version: string;
   readonly resources: PlainResources;
   readonly allocated: PlainResources;

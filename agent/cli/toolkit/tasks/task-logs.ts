@@ -40,8 +40,8 @@ export interface LogChoice {
   readonly streams: readonly OutputStream[];
   readonly follow: boolean;
   readonly tail: number | undefined;
-  readonly sinceMs?: number | undefined;
-  readonly timestamps?: boolean | undefined;
+  readonly sinceMs?: number;
+  readonly timestamps?: boolean;
   /** The command has just started the task, so there is no earlier output to put in order. */
   readonly isFromStart?: boolean;
 }

@@ -22,7 +22,7 @@ export interface ProcessPlan {
   readonly oomScoreAdjust: number;
   readonly umask: number;
   /** A program of the host that becomes PID 1 and starts the command. */
-  readonly initProgram?: string | undefined;
+  readonly initProgram?: string;
 }
 
 export interface OciDevice {
@@ -54,14 +54,14 @@ export interface ContainerPlan extends ProcessPlan {
   /** It may open no device but those and the standard ones. */
   readonly restrictsDevices: boolean;
   /** /dev/shm: a directory of the host, or a tmpfs of this size. */
-  readonly sharedMemory: { readonly folder?: string; readonly bytes?: number | undefined };
+  readonly sharedMemory: { readonly folder?: string; readonly bytes?: number };
   /** COMPILED: one of the operator's profiles, as BPF in base64. Only crun accepts that. */
   readonly filter:
     | { readonly kind: "NONE" }
     | {
         readonly kind: "DEFAULT";
         readonly architecture: Architecture;
-        readonly program?: string | undefined;
+        readonly program?: string;
       }
     | { readonly kind: "COMPILED"; readonly program: string };
   readonly hooks: readonly Omit<Hook, "state">[];

@@ -54,9 +54,9 @@ export interface NewContainer extends Preparation {
   /** In addition to the standard devices. */
   readonly devices: readonly DeviceFile[];
   /** The init of the PID namespace that it shares with its group. */
-  readonly groupProcess?: ProcessIdentity | undefined;
+  readonly groupProcess?: ProcessIdentity;
   /** The id range of its user namespace. */
-  readonly users?: UserRange | undefined;
+  readonly users?: UserRange;
 }
 
 /**

@@ -33,7 +33,7 @@ export interface VolumeContext {
   readonly spec: ContainerSpec;
   readonly account: Account | undefined;
   /** The id range of its user namespace, if any. */
-  readonly users?: UserRange | undefined;
+  readonly users?: UserRange;
   /** The work directory, which no volume may expose. */
   readonly hidden: string;
   readonly ownFiles: readonly OwnFile[];

@@ -10,7 +10,7 @@ export interface Condition {
   /** When it has lasted long enough for an alert. */
   readonly dueMs: number;
   /** When it ends by itself. */
-  readonly untilMs?: number | undefined;
+  readonly untilMs?: number;
   readonly event: EventBody;
   /** The core derives that event from a row, so only the end is left to send. */
   readonly isSentByCore?: true;

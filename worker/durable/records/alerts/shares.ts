@@ -23,9 +23,9 @@ export interface Shortfall {
   readonly role: string;
   readonly sinceMs: number;
   /** Set once the alert is open. */
-  readonly announced?: string | undefined;
+  readonly announced?: string;
   /** When it ends, unless the role is below its share again. */
-  readonly lapsesMs?: number | undefined;
+  readonly lapsesMs?: number;
 }
 
 export class ShareWatch {

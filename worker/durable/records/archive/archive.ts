@@ -27,7 +27,7 @@ import {
 interface Head extends Catalog {
   /** The last event that the archive has dealt with. */
   through: number;
-  inheritance?: Inheritance | undefined;
+  inheritance?: Inheritance;
 }
 
 /** Events of any type that gather before a turn shelves them. */

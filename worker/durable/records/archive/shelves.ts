@@ -56,7 +56,7 @@ export interface StoredPack extends PackFacts {
 /** A pack as it was at one moment. */
 export interface Pack extends PackFacts {
   /** Set if it is full, so that it never changes. */
-  readonly sealed?: StoredPack | undefined;
+  readonly sealed?: StoredPack;
   /** Empty once the shelf has dropped it. */
   lines(): readonly string[];
 }

@@ -40,7 +40,7 @@ interface AgentEntry extends ListEntry {
   readonly row: AgentRow | undefined;
   readonly held: Held;
   readonly fleet: string | undefined;
-  readonly off?: true | undefined;
+  readonly off?: true;
 }
 
 type AgentList = List<"agents", AgentEntry>;

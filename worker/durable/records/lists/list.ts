@@ -29,14 +29,14 @@ export interface ListSort<K extends ListKind> {
 
 export interface ListQuery<K extends ListKind> {
   readonly filter: ListFilter;
-  readonly sinceMs?: number | undefined;
-  readonly untilMs?: number | undefined;
+  readonly sinceMs?: number;
+  readonly untilMs?: number;
   readonly sort: ListSort<K>;
-  readonly after?: ListPlace | undefined;
+  readonly after?: ListPlace;
   /** Counts from `after`. */
   readonly offset: number;
   readonly limit: number;
-  readonly fields?: readonly ListField<K>[] | undefined;
+  readonly fields?: readonly ListField<K>[];
 }
 
 export interface FoundList extends ListCounts {

@@ -48,7 +48,7 @@ interface Head {
   /** The last event that the text includes. */
   readonly event: number;
   readonly size: number;
-  readonly sinceMs?: number | undefined;
+  readonly sinceMs?: number;
 }
 
 type Totals = readonly [cpuSeconds: number, memSeconds: number, gpuSeconds?: number];

@@ -22,7 +22,7 @@ export interface AskedSeries {
   readonly untilMs: number | undefined;
   /** Undefined: all. */
   readonly resources: readonly string[] | undefined;
-  readonly by?: "role" | undefined;
+  readonly by?: "role";
 }
 
 interface Point {

@@ -15,7 +15,7 @@ const TRACKS_PER_BUCKET = 8;
 export interface AgentHead {
   /** The `startedMs` of the master that wrote it. */
   readonly writer?: number;
-  readonly measured?: Measured | undefined;
+  readonly measured?: Measured;
 }
 
 /** It has only the last point. */
@@ -39,13 +39,7 @@ export class AgentText {
     return (this.#text?.split("\n").slice(1) ?? []).map((line) => JSON.parse(line));
   }
 
-  track({
-    id,
-    run,
-  }: {
-    readonly id: string;
-    readonly run?: number | undefined;
-  }): Track | undefined {
+  track({ id, run }: { readonly id: string; readonly run?: number }): Track | undefined {
     const at = this.#text?.indexOf(`\n${JSON.stringify({ id, run }).slice(0, -1)},`) ?? -1;
     const line = at < 0 ? undefined : this.#text?.slice(at).split("\n", 2)[1];
     return line && JSON.parse(line);

@@ -25,9 +25,9 @@ export interface Track
   readonly points: TrackPoint[];
   /** The agent's clock at the latest sample. Samples up to then are repeats. */
   clockMs: number;
-  used?: TaskUse | undefined;
+  used?: TaskUse;
   /** At the latest sample. */
-  idleGpus?: number | undefined;
+  idleGpus?: number;
 }
 
 export function newTrack({ tables }: MasterState, task: TaskRow, nowMs: number): Track {

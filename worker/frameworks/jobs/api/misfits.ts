@@ -16,7 +16,7 @@ const NO_AGENTS = "The cluster has no agents; runs will keep waiting.";
 interface Misfits {
   /** A sentence, by job. */
   readonly misfits: ReadonlyMap<string, string>;
-  readonly unchecked?: string | undefined;
+  readonly unchecked?: string;
 }
 
 export async function misfitsOf(visit: JobsVisit, jobs: readonly Job[]): Promise<Misfits> {

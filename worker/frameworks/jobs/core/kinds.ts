@@ -11,8 +11,8 @@ export interface Save {
   /** Has passed `parseJob`. Its parents need not exist yet. */
   readonly job: Job;
   /** What is absent stays as it is. */
-  readonly paused?: boolean | undefined;
-  readonly counters?: Partial<Counters> | undefined;
+  readonly paused?: boolean;
+  readonly counters?: Partial<Counters>;
 }
 
 /** All or none. The reply is about the first. */
@@ -27,15 +27,15 @@ export type JobCommand = { readonly name: string } & (
   /** `input` has passed `parseInput`. It runs also while paused, and waits for an earlier run. */
   | {
       readonly type: "RUN";
-      readonly input?: RunInput | undefined;
-      readonly key?: string | undefined;
+      readonly input?: RunInput;
+      readonly key?: string;
     }
   /** Without `dueMs`: all that waits or runs. */
-  | { readonly type: "KILL"; readonly dueMs?: number | undefined }
+  | { readonly type: "KILL"; readonly dueMs?: number }
   /** Runs a failed, killed or skipped entry again, and then the descendants that it held up. */
-  | { readonly type: "RESTART"; readonly dueMs: number; readonly onlyFailed?: boolean | undefined }
+  | { readonly type: "RESTART"; readonly dueMs: number; readonly onlyFailed?: boolean }
   /** Without `dueMs` it adds an entry. */
-  | { readonly type: "MARK_SUCCESS"; readonly dueMs?: number | undefined }
+  | { readonly type: "MARK_SUCCESS"; readonly dueMs?: number }
 );
 
 export type TaskCommand = { readonly taskId: string } & (

@@ -33,9 +33,9 @@ export type Rules = Pick<
   | "softError"
 > & {
   /** Absent if a run has one task at a time. */
-  readonly instances?: number | undefined;
+  readonly instances?: number;
   /** The time limit and its grace period, if the agent enforces it. Absent in old rows. */
-  readonly limitSeconds?: number | undefined;
+  readonly limitSeconds?: number;
 };
 
 /** They count runs, not attempts. */
@@ -43,8 +43,8 @@ export interface Counters {
   readonly successCount: number;
   readonly errorCount: number;
   readonly errorsSinceLastSuccess: number;
-  readonly lastSuccessMs?: number | undefined;
-  readonly lastErrorMs?: number | undefined;
+  readonly lastSuccessMs?: number;
+  readonly lastErrorMs?: number;
 }
 
 export type Alarm = "late" | "long" | "failing" | "missed" | "silent" | "stuck";
@@ -52,7 +52,7 @@ export type Alarm = "late" | "long" | "failing" | "missed" | "silent" | "stuck";
 export interface Pause {
   readonly sinceMs: number;
   readonly message: string;
-  readonly isAfterFailures?: boolean | undefined;
+  readonly isAfterFailures?: boolean;
 }
 
 export interface JobRow extends Owned {
@@ -64,27 +64,27 @@ export interface JobRow extends Owned {
   readonly bytes: number;
   readonly createdMs: number;
   readonly savedMs: number;
-  readonly paused?: Pause | undefined;
+  readonly paused?: Pause;
   /** The first due time without an entry. Absent without a schedule, and after its end. */
-  readonly nextDueMs?: number | undefined;
+  readonly nextDueMs?: number;
   /** The latest due time of a schedule with an entry. A new schedule begins after it. */
-  readonly lastDueMs?: number | undefined;
+  readonly lastDueMs?: number;
   /** When the alarm for silence goes off. */
-  readonly silentAtMs?: number | undefined;
+  readonly silentAtMs?: number;
   readonly counters: Counters;
   /** Ended entries in the history. */
   readonly lines: number;
   /** The latest due time whose entry the history has dropped. */
-  readonly forgottenMs?: number | undefined;
+  readonly forgottenMs?: number;
   /** For `when: each`, the parents that have succeeded since the last start. */
-  readonly passed?: readonly string[] | undefined;
+  readonly passed?: readonly string[];
   /** Announced, and not yet ended. */
   readonly alarms: readonly Alarm[];
   readonly announcedMs: Readonly<Partial<Record<Alarm, number>>>;
   /** The secret that its last failed run lacked, if its alert has named that secret. */
-  readonly missingSecret?: string | undefined;
+  readonly missingSecret?: string;
   /** When a run was last late, long or missed. */
-  readonly troubledMs?: number | undefined;
+  readonly troubledMs?: number;
   /** Where its recent attempts failed, and how many have succeeded elsewhere since the last. */
   readonly failedOn?:
     | { readonly launches: readonly FailedLaunch[]; readonly successes: number }
@@ -105,23 +105,23 @@ export type SkipReason =
 export interface Attempt {
   /** As in the task's id, from 0. A launch that reached no agent leaves a gap. */
   readonly number: number;
-  readonly instance?: number | undefined;
+  readonly instance?: number;
   readonly taskId: string;
   readonly frameworkId: string;
   readonly site: Site;
   /** It runs on spare CPUs. */
-  readonly isSpare?: true | undefined;
+  readonly isSpare?: true;
   readonly state: mesos.TaskState;
   /** All by the cluster's clock, not the agent's. */
   readonly launchedMs: number;
-  readonly startedMs?: number | undefined;
-  readonly endedMs?: number | undefined;
-  readonly exitCode?: number | undefined;
-  readonly message?: string | undefined;
+  readonly startedMs?: number;
+  readonly endedMs?: number;
+  readonly exitCode?: number;
+  readonly message?: string;
   /** The sum of its reports of progress. */
-  readonly elements?: number | undefined;
+  readonly elements?: number;
   /** The result that an async job has reported. */
-  readonly statusCode?: number | undefined;
+  readonly statusCode?: number;
 }
 
 export interface RunName {
@@ -130,7 +130,7 @@ export interface RunName {
   /**
    * From 1. Set in the row of one of a run's instances (`instances.ts`), which is never an entry.
    */
-  readonly instance?: number | undefined;
+  readonly instance?: number;
 }
 
 /** Of a run with instances. */
@@ -142,34 +142,34 @@ export interface Progress {
   readonly failed: number;
   readonly killed: number;
   /** The first failure, or else the first kill. */
-  readonly failure?: { readonly message: string; readonly exitCode?: number | undefined };
+  readonly failure?: { readonly message: string; readonly exitCode?: number };
   /** The first launch. */
-  readonly startedMs?: number | undefined;
-  readonly stop?: Stop | undefined;
+  readonly startedMs?: number;
+  readonly stop?: Stop;
 }
 
 export interface RunFacts extends RunName {
   /** MARK: marked as a success without running. */
   readonly trigger: "SCHEDULE" | "PARENTS" | "HAND" | "RESTART" | "MARK";
   /** The principal that started, restarted or marked it. */
-  readonly by?: string | undefined;
-  readonly input?: RunInput | undefined;
+  readonly by?: string;
+  readonly input?: RunInput;
   /** Its key in `State.requests`. */
-  readonly request?: string | undefined;
+  readonly request?: string;
   /** When it should have started: its due time, its parents' end, or its restart. */
   readonly readyMs: number;
   /** It had not started within `alarms.lateSeconds`. */
-  readonly isLate?: boolean | undefined;
+  readonly isLate?: boolean;
   readonly launches: number;
   /** The latest ones, oldest first. */
   readonly attempts: readonly Attempt[];
-  readonly progress?: Progress | undefined;
+  readonly progress?: Progress;
   /** Its instances that have succeeded. A retry of only the others begins with these. */
-  readonly successes?: Successes | undefined;
+  readonly successes?: Successes;
 }
 
 export type Ending =
-  | { readonly state: "SUCCEEDED" | "FAILED" | "KILLED"; readonly message?: string | undefined }
+  | { readonly state: "SUCCEEDED" | "FAILED" | "KILLED"; readonly message?: string }
   | { readonly state: "SKIPPED"; readonly reason: SkipReason; readonly message: string };
 
 export type EndedRun = RunFacts &
@@ -188,9 +188,9 @@ export type Wait =
       readonly for: "OFFER";
       readonly needs: Needs;
       readonly highPriority: boolean;
-      readonly priority?: number | undefined;
-      readonly sinceMs?: number | undefined;
-      readonly limitSeconds?: number | undefined;
+      readonly priority?: number;
+      readonly sinceMs?: number;
+      readonly limitSeconds?: number;
     };
 
 export interface LiveFacts extends RunFacts, Row {
@@ -199,24 +199,24 @@ export interface LiveFacts extends RunFacts, Row {
   readonly failures: number;
   readonly losses: number;
   /** Also set by a drain. */
-  readonly wasPreempted?: boolean | undefined;
+  readonly wasPreempted?: boolean;
   /** Lateness counts from here: `readyMs`, or the start of the allowed hours. */
   readonly expectedMs: number;
   /** It has a place in the job's queue, and so is never missed. */
-  readonly isQueued?: boolean | undefined;
+  readonly isQueued?: boolean;
   /** When a machine was last starting for it. It is missed only a minute after that. */
-  readonly bootingMs?: number | undefined;
+  readonly bootingMs?: number;
   /** The trace of the request that started or restarted it. */
-  readonly traceparent?: string | undefined;
+  readonly traceparent?: string;
   /** When time alone next changes something about it. */
-  readonly tendAtMs?: number | undefined;
+  readonly tendAtMs?: number;
 }
 
 export interface WaitingRun extends LiveFacts {
   readonly state: "WAITING";
   readonly wait: Wait;
   /** Why an agent was last declined, if the master's list of agents does not show the reason. */
-  readonly obstacle?: string | undefined;
+  readonly obstacle?: string;
 }
 
 /** Its last attempt's task may exist, or has ended and owes a report or a reason. */
@@ -224,17 +224,17 @@ export interface RunningRun extends LiveFacts {
   readonly state: "RUNNING";
   /** Set by the first update. */
   readonly mayHaveRun: boolean;
-  readonly reportsResult?: boolean | undefined;
-  readonly timeLimitMs?: number | undefined;
+  readonly reportsResult?: boolean;
+  readonly timeLimitMs?: number;
   /** The job's own grace period after that limit. */
-  readonly graceMs?: number | undefined;
+  readonly graceMs?: number;
   /** Set while its agent is unreachable. */
-  readonly absence?: Absence | undefined;
-  readonly isLong?: boolean | undefined;
+  readonly absence?: Absence;
+  readonly isLong?: boolean;
   /** It comes from a backup, so its task may have ended unseen. */
-  readonly isImported?: boolean | undefined;
+  readonly isImported?: boolean;
   /** Set while it is being killed. */
-  readonly stop?: Stop | undefined;
+  readonly stop?: Stop;
 }
 
 export interface Stop {
@@ -251,9 +251,9 @@ export interface StrayRow extends Row, RunName {
   readonly agentId: string | undefined;
   readonly isKilled: boolean;
   /** The job has gone on without it, because its agent is unreachable. It holds up no run. */
-  readonly isAbandoned?: boolean | undefined;
+  readonly isAbandoned?: boolean;
   /** The master has forgotten its agent, so it takes no calls unless that returns. */
-  readonly isForgotten?: true | undefined;
+  readonly isForgotten?: true;
 }
 
 export interface RoleRow extends Row {
@@ -270,7 +270,7 @@ export interface UsageRow extends Row, Pick<JobRow, "owner" | "role" | "bytes"> 
 export interface ImportRow extends Row {
   readonly atMs: number;
   /** When to ask the master for the tasks that the backup does not know. */
-  readonly askAtMs?: number | undefined;
+  readonly askAtMs?: number;
 }
 
 /** Sorts as text in the order of time. */

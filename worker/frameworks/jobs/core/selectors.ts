@@ -35,7 +35,7 @@ export function findRun(state: State, { name }: JobRow, dueMs: number): Result<R
 export function listJobs(
   state: State,
   caller: Identity,
-  range: { readonly prefix?: string; readonly after?: string | undefined; readonly limit: number },
+  range: { readonly prefix?: string; readonly after?: string; readonly limit: number },
 ): { readonly jobs: readonly JobRow[]; readonly next: string | undefined } {
   const rows = state.jobs.page(range);
   return { jobs: rows.filter((job) => maySee(caller, job)), next: rows[range.limit - 1]?.name };
@@ -45,7 +45,7 @@ export function listJobs(
 export function historyOf(
   state: State,
   { name }: JobRow,
-  { beforeMs, limit }: { readonly beforeMs?: number | undefined; readonly limit: number },
+  { beforeMs, limit }: { readonly beforeMs?: number; readonly limit: number },
 ): readonly Run[] {
   const after = beforeMs === undefined ? undefined : runKey({ name, dueMs: beforeMs });
   const ended = state.history.entries({ prefix: `${name} `, after, order: "DESCENDING", limit });

@@ -26,8 +26,8 @@ interface Attempt {
   readonly dueMs: number;
   /** From 0. */
   readonly attempt: number;
-  readonly input?: RunInput | undefined;
-  readonly instance?: Instance | undefined;
+  readonly input?: RunInput;
+  readonly instance?: Instance;
 }
 
 interface Instance {

@@ -20,7 +20,7 @@ export type Progress =
 export function dependenciesOf(
   state: State,
   caller: Identity,
-  { after: given = [], isArray }: { after?: readonly Dependency[] | undefined; isArray: boolean },
+  { after: given = [], isArray }: { after?: readonly Dependency[]; isArray: boolean },
 ): Result<Waiting, RunRefusal> {
   const [whole, afterEach]: [Dependency[], Dependency[]] = [[], []];
   for (const dependency of given) {

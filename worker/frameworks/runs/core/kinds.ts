@@ -28,7 +28,7 @@ export interface KillInstance {
 }
 
 /** For the running instances, or only for that of `number`. */
-export type Interruption = { readonly id: string; readonly number?: number | undefined } & (
+export type Interruption = { readonly id: string; readonly number?: number } & (
   | { readonly type: "REQUEUE" }
   | { readonly type: "SIGNAL"; readonly signal: TaskSignal }
 );

@@ -48,27 +48,27 @@ export interface RunRow extends Row, Owned, QueueSettings {
   readonly id: string;
   readonly number?: number;
   /** The highest number that it has taken, if it has one for each instance. */
-  readonly lastNumber?: number | undefined;
+  readonly lastNumber?: number;
   /** No instance starts while this is set. A timer removes it when the time has come. */
-  readonly startAtMs?: number | undefined;
+  readonly startAtMs?: number;
   /** How many places beyond `parallel` were taken when that was last changed. */
-  readonly surplus?: number | undefined;
+  readonly surplus?: number;
   readonly name: string;
   /** The dependencies that are not met yet, by ID. Never empty. */
-  readonly after?: readonly Dependency[] | undefined;
+  readonly after?: readonly Dependency[];
   /** The dependencies that each instance meets on its own. They stay for a retry. */
   readonly afterEach?: readonly Dependency[];
   /** Why one of `after` can no longer be met. A timer then stops the run. */
-  readonly unmet?: string | undefined;
+  readonly unmet?: string;
   /** `run.stuck` was sent, and `run.resolved` has yet to follow. */
-  readonly hasAlert?: true | undefined;
+  readonly hasAlert?: true;
   /** The client's key, and a digest of the definition that came with it. */
   readonly request?: { readonly key: string; readonly digest: string };
   readonly author: Author;
   readonly needs: Needs;
   readonly instances: number;
   /** When it was last retried, if it has a timeout, which then counts anew. */
-  readonly retriedMs?: number | undefined;
+  readonly retriedMs?: number;
   /** Over the instances that count towards the totals. */
   readonly tasks: number;
   /** They stop after the other tasks, so an attempt may take a second grace period. */
@@ -86,9 +86,9 @@ export interface RunRow extends Row, Owned, QueueSettings {
   /** Where its launches failed, and when the last one did. */
   readonly failedOn?: { readonly launches: readonly FailedLaunch[]; readonly sinceMs: number };
   /** Set from the moment that a gang's members are stopped until it is queued again. */
-  readonly gangEnd?: GangEnd | undefined;
+  readonly gangEnd?: GangEnd;
   /** It was in progress in an imported backup. While it is held, no instance starts. */
-  readonly imported?: "RUNNING" | "HELD" | undefined;
+  readonly imported?: "RUNNING" | "HELD";
   readonly stop?: Stop;
   readonly endedMs?: number;
 }
@@ -114,7 +114,7 @@ export interface ArrayRow extends Row {
   /** Those of the higher numbers that were killed singly. They count as results. */
   readonly skipped?: readonly number[];
   /** When the first instance started. */
-  readonly startedMs?: number | undefined;
+  readonly startedMs?: number;
   /** The results in the archive. */
   readonly ended: Readonly<Record<"FINISHED" | "FAILED" | "KILLED", number>>;
   /** After a retry: how many of those results, all beyond the number `after`, are pending again. */
@@ -137,9 +137,9 @@ export interface Instance {
   /** Attempts that were repeated for free because of a machine. */
   readonly losses?: number;
   /** The runs of `afterEach` that it has yet to wait for. Never empty. It stays for a retry. */
-  readonly awaited?: readonly string[] | undefined;
+  readonly awaited?: readonly string[];
   /** Why it was killed before a launch, if a dependency is the reason. */
-  readonly unmet?: string | undefined;
+  readonly unmet?: string;
   /** Set while it waits for its backoff to pass. */
   readonly retryAtMs?: number;
   /** Absent while it waits, and if it was killed before a launch. */
@@ -173,7 +173,7 @@ export interface TaskEntry
   readonly state: mesos.TaskState;
   readonly message?: string;
   readonly reason?: LaunchedTask["reason"];
-  readonly startedMs?: number | undefined;
+  readonly startedMs?: number;
   readonly endedMs?: number;
   /** Given up while its agent was unreachable. */
   readonly isAbandoned?: true;

@@ -32,7 +32,7 @@ interface Lane {
   /** By `unitOf`, the standing of such runs without a claim. */
   readonly unclaimed: Map<number, number>;
   /** The run that stays first in the role; see `placeOf`. */
-  firm?: RunRow | undefined;
+  firm?: RunRow;
   /** Capped, and relative to the mean of the role's people. */
   past: { readonly average: number; readonly ratio: number };
 }

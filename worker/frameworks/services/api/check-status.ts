@@ -15,7 +15,7 @@ const TEXT_LENGTH = 1_000;
 interface Result {
   /** Undefined before the first result. */
   readonly passes: boolean | undefined;
-  readonly cause?: string | undefined;
+  readonly cause?: string;
 }
 
 interface DefinedCheck {

@@ -43,7 +43,7 @@ interface Move {
   readonly meetsHolds: boolean;
   /** A message, if its role has no quota for a replacement. */
   readonly quota: string | undefined;
-  readonly preemption?: Preemption | undefined;
+  readonly preemption?: Preemption;
   /** Another service of the drain may get its room, or its team's fair share, first. */
   readonly hasRival?: boolean;
   /** The master has found room only on agents that together break a constraint. */

@@ -51,7 +51,7 @@ interface Earlier {
   readonly volume: Known;
   readonly folder: string | undefined;
   /** Where that was mounted, if not at the new mount's path. */
-  readonly mountedAt?: string | undefined;
+  readonly mountedAt?: string;
 }
 
 /** By service ID. */

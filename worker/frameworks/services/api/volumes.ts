@@ -222,7 +222,7 @@ export function pauseWriters(asking: Asking<"POST /volumes/pause">): Volumes {
 
 function attachCommand(
   visit: ServicesVisit,
-  { id, instance }: { id?: string | undefined; instance?: string | undefined },
+  { id, instance }: { id?: string; instance?: string },
 ): Extract<Command, { type: "ATTACH_VOLUMES" }> {
   const { service, instance_id: key, shared_by } = volumeNamed(visit, id).volume;
   if (instance && shared_by) refuse(400, "A shared volume has no instance. Omit --instance.");

@@ -17,32 +17,32 @@ export interface ChangeRequest {
   /** Ends the deployments that lock any of these services. */
   readonly force: boolean;
   /** Ends a failing deployment that the change corrects, even without `force`. */
-  readonly replacesFailing?: boolean | undefined;
+  readonly replacesFailing?: boolean;
   /** Services among `change.specs` that replace their instances even if nothing differs. */
-  readonly restart?: readonly string[] | undefined;
+  readonly restart?: readonly string[];
   /** The instances that a scale-down in `change` stops. */
-  readonly kill?: readonly string[] | undefined;
+  readonly kill?: readonly string[];
   /** It returns to an old version: no canaries, and no instance stops before its successor runs. */
-  readonly isRollBack?: boolean | undefined;
+  readonly isRollBack?: boolean;
   /** The services that it removes keep their volumes. */
-  readonly keepsVolumes?: boolean | undefined;
+  readonly keepsVolumes?: boolean;
   /** It only sets a count, so it repeats no failed step even if the count stays the same. */
-  readonly isScaling?: boolean | undefined;
+  readonly isScaling?: boolean;
   /** Also destroys the shared volumes that its removals leave unused. */
-  readonly destroysShared?: boolean | undefined;
+  readonly destroysShared?: boolean;
   /** Makes no deployment if there is no step. */
-  readonly isSilent?: boolean | undefined;
+  readonly isSilent?: boolean;
 }
 
 export type Command =
   /** `remarks` become notices if the change is accepted, before any other notice. */
-  | ({ readonly type: "CHANGE"; readonly remarks?: readonly Remark[] | undefined } & ChangeRequest)
+  | ({ readonly type: "CHANGE"; readonly remarks?: readonly Remark[] } & ChangeRequest)
   /** A rollback removes the services that the deployment created; older volumes always stay. */
   | {
       readonly type: "CANCEL";
       readonly deploymentId: string;
       readonly rollBack: boolean;
-      readonly keepsVolumes?: boolean | undefined;
+      readonly keepsVolumes?: boolean;
     }
   /** Lets an update go on beyond its canaries. */
   | { readonly type: "PROMOTE"; readonly deploymentId: string }
@@ -54,7 +54,7 @@ export type Command =
       readonly type: "KILL";
       readonly instanceIds: readonly string[];
       readonly wipe: boolean;
-      readonly keepsVolumes?: boolean | undefined;
+      readonly keepsVolumes?: boolean;
     }
   /** Creates one instance's volumes on an agent, empty and detached. */
   | {
@@ -62,35 +62,35 @@ export type Command =
       readonly serviceId: string;
       readonly agentId: string;
       readonly hostname: string;
-      readonly member?: number | undefined;
+      readonly member?: number;
       /** A move or restore will fill them. */
-      readonly isForFilling?: boolean | undefined;
+      readonly isForFilling?: boolean;
     }
   /** `key` is the id of their stray row. A service with several instances needs `replacedId`. */
   | {
       readonly type: "ATTACH_VOLUMES";
       readonly key: string;
-      readonly replacedId?: string | undefined;
+      readonly replacedId?: string;
       /** Only stops the writers of the volumes that would be replaced, or keeps them stopped. */
-      readonly onlyPauses?: boolean | undefined;
+      readonly onlyPauses?: boolean;
       /** For a rename: what becomes of the volume with the old name. */
-      readonly source?: "delete" | "keep" | undefined;
+      readonly source?: "delete" | "keep";
       /** They were filled with all the data of the volumes that they replace. */
-      readonly isMove?: boolean | undefined;
+      readonly isMove?: boolean;
     }
   /** Requests the copy that gets the files of `source`, or of its `folder`, under a new name. */
   | {
       readonly type: "START_RENAME";
       readonly source: Volume;
-      readonly folder?: string | undefined;
-      readonly toFolder?: string | undefined;
+      readonly folder?: string;
+      readonly toFolder?: string;
       readonly name: string;
       readonly target: { readonly kind: "GROUP" | "SERVICE"; readonly id: string };
-      readonly role?: string | undefined;
-      readonly replacedId?: string | undefined;
-      readonly isPlan?: boolean | undefined;
+      readonly role?: string;
+      readonly replacedId?: string;
+      readonly isPlan?: boolean;
       /** The agent has removed what the rename took from the source. */
-      readonly isUnlinked?: boolean | undefined;
+      readonly isUnlinked?: boolean;
     }
   | { readonly type: "PUSH_DEMAND"; readonly serviceId: string; readonly demand: number }
   /** `agentId` is the caller's. */
@@ -105,13 +105,13 @@ export type Command =
   | { readonly type: "REMARK"; readonly remark: Remark };
 
 export interface Accepted {
-  readonly backupTask?: BackupTaskRow | undefined;
+  readonly backupTask?: BackupTaskRow;
   /** The deployment that a CHANGE or a roll-back started. It may have ended already. */
-  readonly deployment?: Deployment | undefined;
+  readonly deployment?: Deployment;
   /** The instances that a KILL found, as they were before it. */
-  readonly killed?: readonly InstanceRow[] | undefined;
+  readonly killed?: readonly InstanceRow[];
   /** The ids of the rows whose volumes were created, attached or paused. */
-  readonly volumeKeys?: readonly string[] | undefined;
+  readonly volumeKeys?: readonly string[];
   /** For a rename: see `RenamePlan`. */
   readonly renaming?: Pick<RenamePlan, "stops" | "resumes" | "progress" | "has_siblings"> & {
     readonly replacedKey: string | undefined;

@@ -8,7 +8,7 @@ export interface Remark {
   readonly event: string;
   readonly fields: Readonly<Record<string, unknown>>;
   /** The service that it is about. Only those who may see that service get the notice. */
-  readonly serviceId?: string | undefined;
+  readonly serviceId?: string;
 }
 
 /** `instance` still has its site and its launch, even if the last task has just ended. */
@@ -24,7 +24,7 @@ export type NoticeBody =
   | {
       readonly type: "REMARK";
       readonly remark: Remark;
-      readonly definition?: Definition | undefined;
+      readonly definition?: Definition;
     }
   | {
       readonly type: "DEFINITION_CHANGED";

@@ -32,35 +32,35 @@ export interface Definition {
   readonly spec: RunSpec;
   readonly version: Version;
   /** Absent if an earlier release stored it: see `version-numbers.ts`. */
-  readonly number?: number | undefined;
+  readonly number?: number;
   /** Versions whose instances can stand in for each other share a revision. */
   readonly revision: Version;
   readonly createdAt: Version;
   readonly lastConfigChangeAt: Version;
   readonly lastScalingAt: Version;
   /** Absent for checks that an earlier release stored: those also pass on loopback. */
-  readonly checksAddress?: true | undefined;
+  readonly checksAddress?: true;
   /** HTTP checks send a name from `rimrock.hosts`. Earlier releases sent the address. */
-  readonly checksHost?: true | undefined;
+  readonly checksHost?: true;
   /** The principal that created the service. */
-  readonly owner?: string | undefined;
+  readonly owner?: string;
   readonly author: Author;
   /** The principal whose roll-back saved this version. `author` is then that of the old one. */
-  readonly restoredBy?: string | undefined;
+  readonly restoredBy?: string;
   /** While it is scaled to 0: the number of instances that it had before. */
-  readonly stoppedCount?: number | undefined;
+  readonly stoppedCount?: number;
   /** For each rename that has taken data from the service, the rename that would return it. */
-  readonly renamedAway?: readonly VolumeRename[] | undefined;
+  readonly renamedAway?: readonly VolumeRename[];
   /** A rename has stopped it and is complete, but nothing has started it since. */
-  readonly awaitsStart?: boolean | undefined;
+  readonly awaitsStart?: boolean;
   /** For a pool: the service of its demand command, as it was when the command was authorized. */
-  readonly demandGrant?: Owned | undefined;
+  readonly demandGrant?: Owned;
   /** For a step: the version that last asked for a run. Absent after a rollback. */
-  readonly run?: Version | undefined;
+  readonly run?: Version;
   /** A cancellation has returned to a run that never completed. It counts as failed. */
-  readonly isRunMissed?: true | undefined;
+  readonly isRunMissed?: true;
   /** For a one-off task, which has no row among the services: the service that it copies. */
-  readonly oneOffOf?: string | undefined;
+  readonly oneOffOf?: string;
 }
 
 /** The newest definition. The row goes as soon as a deletion is accepted. */
@@ -73,7 +73,7 @@ export interface VersionedGroup extends Group {
 
 export interface GroupRow extends VersionedGroup, Row {
   /** The principal that created it. The group counts against that principal's share. */
-  readonly owner?: string | undefined;
+  readonly owner?: string;
 }
 
 /** A version of a service or a group that `replacedAt` has changed or deleted. */
@@ -95,57 +95,57 @@ export interface TargetRow extends Row {
   readonly version: Version;
   readonly count: number;
   /** The last version that ran in full. A failed deployment returns to it. */
-  readonly provedVersion?: Version | undefined;
+  readonly provedVersion?: Version;
   /** In a set, by number: the `seq` of the instance that last ran as that member. */
   readonly ranAs?: Readonly<Record<number, number>> | undefined;
   /** In a set, by number: the instance that was last ready as that member, and its IP address. */
   readonly readyAs?: Readonly<Record<number, ReadyMember>> | undefined;
   /** The shared volumes with a project's files that a task has run on. Absent: none. */
-  readonly seeded?: readonly string[] | undefined;
-  readonly pool?: Pool | undefined;
-  readonly rollout?: Rollout | undefined;
+  readonly seeded?: readonly string[];
+  readonly pool?: Pool;
+  readonly rollout?: Rollout;
   /** Its deployment ended before its step: the target lags until this dependency is deployed. */
-  readonly awaits?: string | undefined;
-  readonly backoff?: Backoff | undefined;
+  readonly awaits?: string;
+  readonly backoff?: Backoff;
   /** `service.crash_loop` or `service.stuck` was announced, and `service.recovered` not yet. */
-  readonly isAlerting?: boolean | undefined;
+  readonly isAlerting?: boolean;
   /** Its deployment failed without a rollback, so the alert ends if the version runs after all. */
-  readonly isFailureOpen?: true | undefined;
-  readonly problem?: Problem | undefined;
-  readonly relapses?: Relapses | undefined;
-  readonly lastFailure?: Failure | undefined;
-  readonly failedOn?: FailedOn | undefined;
-  readonly lastRun?: StepRun | undefined;
+  readonly isFailureOpen?: true;
+  readonly problem?: Problem;
+  readonly relapses?: Relapses;
+  readonly lastFailure?: Failure;
+  readonly failedOn?: FailedOn;
+  readonly lastRun?: StepRun;
   /** Set if the instances of the proved version had all exited. A rollback does not run them. */
-  readonly provedExit?: Exit | undefined;
+  readonly provedExit?: Exit;
   /** In a project: its agent when the service was last looked at, or "" for none. */
-  readonly home?: string | undefined;
+  readonly home?: string;
   /** With `everyAgent`: one of its last agents, if those all belonged to fleets. */
-  readonly fleetSite?: Site | undefined;
-  readonly want?: Want | undefined;
-  readonly kept?: Kept | undefined;
+  readonly fleetSite?: Site;
+  readonly want?: Want;
+  readonly kept?: Kept;
   /** The instance count before an agent's loss, a drain or a move; the limit for reclaiming. */
-  readonly hadCount?: number | undefined;
+  readonly hadCount?: number;
   /** For a one-off task: until when it waits, because tasks are being preempted for it. */
-  readonly preemptsUntilMs?: number | undefined;
+  readonly preemptsUntilMs?: number;
   /** Since when it has had instances left to launch. */
-  readonly queuedMs?: number | undefined;
+  readonly queuedMs?: number;
   /** It was last looked at during a reconciliation, and needs another look after it. */
-  readonly isUninformed?: boolean | undefined;
-  readonly dueMs?: number | undefined;
+  readonly isUninformed?: boolean;
+  readonly dueMs?: number;
 }
 
 /** How a step ended. It has completed unless there is a `problem`, which follows "The step". */
 export interface StepRun {
   readonly run: Version | undefined;
-  readonly taskId?: string | undefined;
-  readonly problem?: string | undefined;
+  readonly taskId?: string;
+  readonly problem?: string;
 }
 
 /** The end of an instance that `rimrock.restart` does not start again. */
 export interface Exit extends Pick<Failure, "taskId" | "state" | "message" | "hostname"> {
   /** How long its task ran. Absent if an earlier release stored it. */
-  readonly ranMs?: number | undefined;
+  readonly ranMs?: number;
 }
 
 export interface ReadyMember {
@@ -157,21 +157,21 @@ export interface ReadyMember {
 export interface Pool {
   /** False while the service is suspended. */
   readonly isOn: boolean;
-  readonly pushed?: number | undefined;
-  readonly source?: DemandSource | undefined;
-  readonly measured?: Demand | undefined;
-  readonly hasMeasured?: boolean | undefined;
+  readonly pushed?: number;
+  readonly source?: DemandSource;
+  readonly measured?: Demand;
+  readonly hasMeasured?: boolean;
   /** The count that demand and CPU use ask for now, and the higher ones that they lately did. */
-  readonly needed?: number | undefined;
+  readonly needed?: number;
   readonly peaks?: readonly { readonly count: number; readonly untilMs: number }[] | undefined;
-  readonly scaled?: Scaling | undefined;
+  readonly scaled?: Scaling;
   /** When it last scaled up from zero. */
-  readonly wokeMs?: number | undefined;
+  readonly wokeMs?: number;
   /** The count before the scalings that no event has reported yet. */
-  readonly unannouncedFrom?: number | undefined;
-  readonly scaledEventMs?: number | undefined;
-  readonly isFailureAnnounced?: boolean | undefined;
-  readonly failedEventMs?: number | undefined;
+  readonly unannouncedFrom?: number;
+  readonly scaledEventMs?: number;
+  readonly isFailureAnnounced?: boolean;
+  readonly failedEventMs?: number;
 }
 
 /** The service in which a pool's demand command runs. */
@@ -185,10 +185,10 @@ export interface DemandSource {
 }
 
 export interface Demand {
-  readonly value?: number | undefined;
-  readonly problem?: string | undefined;
+  readonly value?: number;
+  readonly problem?: string;
   /** The problem is that the source has no instance to ask. */
-  readonly isAway?: boolean | undefined;
+  readonly isAway?: boolean;
 }
 
 export interface Scaling {
@@ -211,13 +211,13 @@ export interface Rollout extends RoomSearch {
   readonly action: ActionType;
   readonly startedMs: number;
   readonly isRollBack: boolean;
-  readonly deadlineMs?: number | undefined;
+  readonly deadlineMs?: number;
   /** How many instances of the new revision may run before a promotion. */
-  readonly canaries?: number | undefined;
+  readonly canaries?: number;
   /** The canaries have proved themselves. No deadline runs. */
-  readonly isPaused?: boolean | undefined;
+  readonly isPaused?: boolean;
   /** Why the action cannot succeed. The deployment fails once its other actions have ended. */
-  readonly failure?: string | undefined;
+  readonly failure?: string;
 }
 
 /** When the master last answered. The one row exists while a deadline runs. */
@@ -255,7 +255,7 @@ export interface Failure {
   readonly version: Version;
   readonly atMs: number;
   /** The master or the agent could not start the task. */
-  readonly isAtLaunch?: true | undefined;
+  readonly isAtLaunch?: true;
 }
 
 /** STOPPED keeps its volumes or its number for a scale-up. DECOMMISSIONED goes for good. */
@@ -273,32 +273,32 @@ export interface InstanceRow extends Row, RenameHistory {
   /** When it was created, or when its last launch ended. */
   readonly sinceMs: number;
   /** Its number in a named set, from 0. */
-  readonly member?: number | undefined;
+  readonly member?: number;
   /** When a member first ran with its revision. */
-  readonly firstRunMs?: number | undefined;
+  readonly firstRunMs?: number;
   /** Where it runs. Without a launch: the only place where it may run. */
-  readonly site?: InstanceSite | undefined;
-  readonly reservation?: Reservation | undefined;
-  readonly launch?: Launch | undefined;
+  readonly site?: InstanceSite;
+  readonly reservation?: Reservation;
+  readonly launch?: Launch;
   /** It has no launch and no site, and counts towards the target until the next version. */
-  readonly exit?: Exit | undefined;
+  readonly exit?: Exit;
   /** With `rimrock.maxRestarts`: how often it was restarted after a failure. */
-  readonly restarts?: number | undefined;
-  readonly failures?: InstanceFailures | undefined;
+  readonly restarts?: number;
+  readonly failures?: InstanceFailures;
   /** Since when its agent has been unreachable or gone. */
-  readonly lostSinceMs?: number | undefined;
+  readonly lostSinceMs?: number;
   /** The `lostSinceMs` for which `service.stuck` was announced. */
-  readonly announcedLossMs?: number | undefined;
+  readonly announcedLossMs?: number;
   /** With `lostSinceMs`: a drain has ended its launch, and the agent is still connected. */
-  readonly isDrained?: boolean | undefined;
+  readonly isDrained?: boolean;
   /** After a failure of an old revision, which does not share the backoff. */
-  readonly retryMs?: number | undefined;
+  readonly retryMs?: number;
   /** It has worked, then crashed during an update. Until then, no new instance takes its room. */
-  readonly keepsRoomMs?: number | undefined;
+  readonly keepsRoomMs?: number;
   /** Until then, this replacement waits for the unreachable instances of its service. */
-  readonly deferredUntilMs?: number | undefined;
+  readonly deferredUntilMs?: number;
   /** An update has stopped it, and its next launch is of the target's version. */
-  readonly isUpdating?: boolean | undefined;
+  readonly isUpdating?: boolean;
 }
 
 export interface InstanceSite {
@@ -313,7 +313,7 @@ export interface Reservation {
   /** Persistence ids. */
   readonly volumeIds: readonly string[];
   /** Set once volumes were added or attached: after a rollback, the definition lacks some. */
-  readonly volumes?: readonly VolumeSize[] | undefined;
+  readonly volumes?: readonly VolumeSize[];
   /** An offer or a task has shown that the agent has it. */
   readonly isConfirmed: boolean;
   /** What other work could take, since it was reserved for the whole role already. */
@@ -330,13 +330,13 @@ export interface Launch {
   /** It has been healthy and ready or, without checks, has run for `proofSeconds`. */
   readonly isProved: boolean;
   /** The task whose CPUs it was launched on (`instances/loans.ts`). */
-  readonly lender?: string | undefined;
+  readonly lender?: string;
   /** Set once it has left the list of endpoints. */
-  readonly stop?: Stop | undefined;
+  readonly stop?: Stop;
   /** A pool with a `busy` command has stopped it in order to shrink. */
-  readonly isScaledIn?: boolean | undefined;
+  readonly isScaledIn?: boolean;
   /** Witnesses report its machine as dead, so it neither counts nor serves. */
-  readonly isPresumedLost?: boolean | undefined;
+  readonly isPresumedLost?: boolean;
 }
 
 export type Stop =
@@ -349,20 +349,20 @@ export interface Task {
   /** As the master reported it. Views show `shownState`. */
   readonly state: mesos.TaskState;
   readonly changedMs: number;
-  readonly startedMs?: number | undefined;
-  readonly message?: string | undefined;
+  readonly startedMs?: number;
+  readonly message?: string;
   readonly ipAddresses: readonly string[];
   /** One for each health check. */
   readonly health: readonly Health[];
   /** True from the start if there is no readiness check. */
   readonly isReady: boolean;
-  readonly readiness?: readonly ReadinessResult[] | undefined;
+  readonly readiness?: readonly ReadinessResult[];
   /** Why clients cannot reach it at its published address, as its agent has reported. */
-  readonly unreachable?: string | undefined;
+  readonly unreachable?: string;
   /** Sentences from its agent, such as why a published port is not open. */
-  readonly warning?: string | undefined;
+  readonly warning?: string;
   /** The last result of the definition's `check`. */
-  readonly check?: mesos.CheckStatusInfo | undefined;
+  readonly check?: mesos.CheckStatusInfo;
   /** As last reported before its launch was stopped. `number` counts the agent's reports. */
   readonly gauges?: { readonly number: number; readonly readings: readonly Reading[] } | undefined;
   /** What the master last said about its demand commands: see `demand-rights.ts`. */
@@ -370,13 +370,13 @@ export interface Task {
     | { readonly digest: number; readonly dueMs: number; readonly answers: readonly ExecRight[] }
     | undefined;
   /** The mode that was last sent to its agent. Absent if an earlier release launched it. */
-  readonly offline?: OfflineMode | undefined;
+  readonly offline?: OfflineMode;
   /** Set until its agent confirms that mode. Without `dueMs`, it awaits the agent's upgrade. */
   readonly policyRequest?:
-    | { readonly number: number; readonly tries: number; readonly dueMs?: number | undefined }
+    | { readonly number: number; readonly tries: number; readonly dueMs?: number }
     | undefined;
   /** As last reported. Absent if its agent has no restart policy for it. */
-  readonly restart?: RestartStatus | undefined;
+  readonly restart?: RestartStatus;
   /** The gauges that its agent has yet to confirm. */
   readonly gaugeRequest?:
     | { readonly digest: number; readonly tries: number; readonly dueMs: number }
@@ -391,14 +391,14 @@ export interface Reading extends GaugeReading {
 /** Agents report failures and recoveries, not every success. */
 export interface Health {
   /** Undefined before the first result. */
-  readonly isAlive?: boolean | undefined;
+  readonly isAlive?: boolean;
   readonly consecutiveFailures: number;
-  readonly firstSuccessMs?: number | undefined;
-  readonly lastSuccessMs?: number | undefined;
-  readonly lastFailureMs?: number | undefined;
-  readonly lastFailureCause?: string | undefined;
+  readonly firstSuccessMs?: number;
+  readonly lastSuccessMs?: number;
+  readonly lastFailureMs?: number;
+  readonly lastFailureCause?: string;
   /** It passes, but the task's own address refuses connections. */
-  readonly isOnlyOnLoopback?: boolean | undefined;
+  readonly isOnlyOnLoopback?: boolean;
 }
 
 /** SCALE also stands for a change that restarts nothing. */
@@ -409,7 +409,7 @@ export interface Action {
   readonly id: string;
   readonly isPod: boolean;
   /** After this STOP, the instances with data stay, for a service with the same id. */
-  readonly keepsVolumes?: boolean | undefined;
+  readonly keepsVolumes?: boolean;
 }
 
 export interface Deployment {
@@ -417,14 +417,14 @@ export interface Deployment {
   readonly version: Version;
   readonly author: Author;
   /** The trace of its request. Tasks that start after it has ended have none. */
-  readonly traceparent?: string | undefined;
+  readonly traceparent?: string;
   readonly startedMs: number;
   readonly steps: readonly (readonly Action[])[];
   /** The current step, from 0. */
   readonly step: number;
   readonly isRollBack: boolean;
   /** The deployment that this one undoes. */
-  readonly rollBackOf?: string | undefined;
+  readonly rollBackOf?: string;
   /** The groups that it created, changed or removed. */
   readonly groupIds: readonly string[];
   /** A caller sees the deployment if it may see all of these. */
@@ -437,37 +437,37 @@ export interface Ending {
   /** FAILED: by its deadline or a crash loop. SUPERSEDED: by a forced or corrected change. */
   readonly outcome: "SUCCEEDED" | "FAILED" | "CANCELLED" | "SUPERSEDED";
   /** A sentence, unless it succeeded. */
-  readonly reason?: string | undefined;
+  readonly reason?: string;
   /** The deployment that undoes it. */
-  readonly rolledBackBy?: string | undefined;
+  readonly rolledBackBy?: string;
 }
 
 export interface PastDeployment extends Deployment, Ending {
   readonly endedMs: number;
   /** Unless it succeeded: the services with data that it finished updating, and left so. */
-  readonly proved?: readonly string[] | undefined;
+  readonly proved?: readonly string[];
 }
 
 /** An agent, as its last offer described it. */
 export interface AgentRow extends Site, Row {
   /** The master has reported its loss. The row stays while an instance names it. */
-  readonly isLost?: boolean | undefined;
+  readonly isLost?: boolean;
   /** It was lost because its key was revoked. */
-  readonly isRevoked?: true | undefined;
+  readonly isRevoked?: true;
   /** It has WireGuard. */
-  readonly tunnels?: true | undefined;
+  readonly tunnels?: true;
 }
 
 /** `keyId`: of the machine's key that sent it. Absent if agents need no credentials. */
-export type KeyedReport = PeerReport & { readonly keyId?: string | undefined };
+export type KeyedReport = PeerReport & { readonly keyId?: string };
 export interface PeerRow extends Peer, Pick<KeyedReport, "keyId">, Row {
   readonly agentId: string;
   /** While a witness reports it as dead: when to look at that again (`witnesses.ts`). */
-  readonly dueMs?: number | undefined;
+  readonly dueMs?: number;
   /** Its agent has not disputed that in time, but another peer still reaches it. */
-  readonly isUndisputed?: boolean | undefined;
+  readonly isUndisputed?: boolean;
   /** When it was last presumed lost, for the rate limit. */
-  readonly presumedLostMs?: number | undefined;
+  readonly presumedLostMs?: number;
 }
 
 /** An inverse offer that awaits our answer. */
@@ -477,9 +477,9 @@ export interface MaintenanceRow extends Closure, Row {
   /** `fromMs` has passed, so instances leave the agent. */
   readonly isClosed: boolean;
   /** The agent is being drained, so the instances that cannot move are stopped. */
-  readonly isDrain?: boolean | undefined;
+  readonly isDrain?: boolean;
   /** The drain waits for jobs and runs, which may need the instances that stay in place. */
-  readonly awaitsBatchWork?: boolean | undefined;
+  readonly awaitsBatchWork?: boolean;
 }
 
 /** The reservation of a wiped or deleted instance, until an offer shows that it is gone. */

@@ -70,7 +70,7 @@ interface Lack {
   readonly wish: Wish;
   readonly start: Start | undefined;
   /** The rollout needs no more than `start`, but preempts for these instances if it may. */
-  readonly surge?: Demand | undefined;
+  readonly surge?: Demand;
   /** Set if its instances do not fit even in place of the old ones. */
   readonly misfit: Misfit | undefined;
   /** For all of its new instances. */
@@ -88,8 +88,8 @@ export interface Fit {
   /** By service id, for the rollouts that make their own room. */
   readonly ways?: ReadonlyMap<string, Way>;
   /** A sentence, if not everything could be checked. */
-  readonly unchecked?: string | undefined;
-  readonly secrets?: KnownSecrets | undefined;
+  readonly unchecked?: string;
+  readonly secrets?: KnownSecrets;
 }
 
 /** `named` are all definitions of the change, also those that need nothing new. */

@@ -15,7 +15,7 @@ export interface Demand {
   /** As in `Pending`. */
   readonly reclaims: boolean;
   readonly reserves?: boolean;
-  readonly agents?: readonly string[] | undefined;
+  readonly agents?: readonly string[];
   readonly avoided?: readonly string[];
   /** One of these stops after each new instance has started, or with `stopsFirst`, before. */
   readonly replaces?: readonly InstanceRow[];

@@ -29,10 +29,10 @@ export interface Wish {
   readonly spec: RunSpec;
   /** Its running instances are to be replaced, unless they have this `revision`. */
   readonly restarts: boolean;
-  readonly revision?: InstanceRow["revision"] | undefined;
-  readonly isRollBack?: boolean | undefined;
+  readonly revision?: InstanceRow["revision"];
+  readonly isRollBack?: boolean;
   /** Set for a migration or a one-off task: the services whose CPUs it may borrow. */
-  readonly lenders?: readonly string[] | undefined;
+  readonly lenders?: readonly string[];
 }
 
 /** What a rollout that lacks room does if it preempts nothing. */

@@ -27,7 +27,7 @@ import {
 export interface Sent {
   readonly document: unknown;
   /** From the URL. */
-  readonly id?: string | undefined;
+  readonly id?: string;
 }
 
 type Changed = Result<TreeChange, Refusal>;

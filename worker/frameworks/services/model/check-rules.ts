@@ -3,7 +3,7 @@
 import type { Check, CheckedPort, Probe } from "../../../protocol/services/checks.ts";
 import { below, isExactlyOne, type Problems } from "../../task/refusal.ts";
 
-type Ports = readonly { readonly name?: string | undefined }[];
+type Ports = readonly { readonly name?: string }[];
 
 export function* checkProblems(check: Check | undefined, ports: Ports): Problems {
   yield* probeProblems(check, ports);

@@ -45,7 +45,7 @@ export function defaultOptions(dialect: Dialect, stored: RunSpec | undefined): R
  */
 export function withDefaultDrain<Spec extends RunSpec>(
   spec: Spec,
-  sent: { readonly drainSeconds?: number | undefined } | undefined,
+  sent: { readonly drainSeconds?: number } | undefined,
   { tree }: Reading,
 ): Spec {
   const stored = tree.spec(spec.id);
@@ -96,8 +96,8 @@ interface Traits {
     readonly name?: string;
     readonly containerPath?: string;
     readonly persistent?: unknown;
-    readonly shared?: { readonly name: string; readonly subPath?: string | undefined } | undefined;
-    readonly external?: { readonly shared?: boolean | undefined } | undefined;
+    readonly shared?: { readonly name: string; readonly subPath?: string } | undefined;
+    readonly external?: { readonly shared?: boolean } | undefined;
   }[];
   readonly instances: number;
   /** As far as the definition gives it. */

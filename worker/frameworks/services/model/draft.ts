@@ -43,11 +43,11 @@ export interface Entry {
   readonly kind: Kind;
   readonly document: unknown;
   /** Replaces the document's own id. */
-  readonly id?: string | undefined;
+  readonly id?: string;
   /** Its place in the request, for refusals. */
   readonly path: string;
   /** The group in whose document it stands. */
-  readonly parent?: string | undefined;
+  readonly parent?: string;
 }
 
 export const ENTRIES_MAX = 20_000;

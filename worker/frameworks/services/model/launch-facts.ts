@@ -14,25 +14,25 @@ export interface Launch {
   /** For `needsOf(spec)`. */
   readonly placement: Pick<Placement, "site" | "parts" | "volumes" | "limits">;
   /** Checks that go to the task's address also pass on loopback. */
-  readonly allowsLoopback?: boolean | undefined;
+  readonly allowsLoopback?: boolean;
   /** HTTP checks send a name from `rimrock.hosts`. */
-  readonly checksHost?: boolean | undefined;
+  readonly checksHost?: boolean;
   /** An update launches it, so it may be a broken version that exits with status 0. */
-  readonly isUpdating?: boolean | undefined;
+  readonly isUpdating?: boolean;
   /** A fleet may move it to stop its machine. */
-  readonly isMovable?: boolean | undefined;
-  readonly restart?: RestartPolicy | undefined;
-  readonly volumeRecords?: readonly VolumeRecord[] | undefined;
-  readonly sharedVolumes?: readonly SharedVolume[] | undefined;
+  readonly isMovable?: boolean;
+  readonly restart?: RestartPolicy;
+  readonly volumeRecords?: readonly VolumeRecord[];
+  readonly sharedVolumes?: readonly SharedVolume[];
   /** Of the service's top-level group. */
-  readonly enforceRole?: boolean | undefined;
+  readonly enforceRole?: boolean;
   /** The variables with the addresses of its group's other services. */
   readonly addressVariables?: Readonly<Record<string, string>> | undefined;
   readonly member?:
     | {
         readonly index: number;
         readonly start: MemberStart;
-        readonly replacedIp?: string | undefined;
+        readonly replacedIp?: string;
         readonly members: readonly Member[];
       }
     | undefined;
@@ -42,8 +42,8 @@ export type MemberStart = "first" | "again" | "replacement";
 
 /** Empty until the member has been placed. */
 interface Member {
-  readonly host?: string | undefined;
-  readonly hostPorts?: readonly number[] | undefined;
+  readonly host?: string;
+  readonly hostPorts?: readonly number[];
 }
 
 export function hostPortsOf({ placement }: Launch): number[] {

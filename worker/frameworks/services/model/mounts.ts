@@ -12,7 +12,7 @@ export interface Mount {
   readonly path: string;
   readonly isWritable: boolean;
   /** It shows only this part of a shared volume. */
-  readonly subPath?: string | undefined;
+  readonly subPath?: string;
 }
 
 export type Place = Pick<Mount, "kind" | "name" | "subPath" | "path">;

@@ -62,7 +62,7 @@ export function oneOffOf(app: RunSpec, id: string, asked: OneOffRequest): Result
   );
 }
 
-type Program = Pick<App, "cmd" | "args"> & { readonly entrypoint?: string | undefined };
+type Program = Pick<App, "cmd" | "args"> & { readonly entrypoint?: string };
 
 function programOf(
   app: App,

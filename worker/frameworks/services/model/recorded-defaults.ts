@@ -15,7 +15,7 @@ import { startsFirst } from "./when-full.ts";
 type Recorded = Pick<RimrockOptions, "whenFull" | "autoDeadline">;
 
 interface Sent extends Recorded {
-  readonly deadlineSeconds?: number | undefined;
+  readonly deadlineSeconds?: number;
   readonly hasStrategy: boolean;
   readonly isMerge: boolean;
 }

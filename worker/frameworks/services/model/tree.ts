@@ -19,12 +19,12 @@ export interface Tree {
 export interface Reading {
   readonly dialect: Dialect;
   /** It may take away a volume that an update has added. The data is kept. */
-  readonly isRollBack?: boolean | undefined;
+  readonly isRollBack?: boolean;
   readonly tree: Tree;
   /** For a service that names no role, outside a group that enforces one. */
   readonly defaultRole: string;
   /** The hostname at which the caller has reached the cluster. */
-  readonly clusterHost?: string | undefined;
+  readonly clusterHost?: string;
   /** The count to resume, if a rename took the data that the service stops mounting. */
   resumedCount?(id: string, mounts: readonly Place[]): number | undefined;
   /** The name of a volume of the service at that path, unless none has data. */

@@ -56,7 +56,7 @@ export function EvictionPreview({
   plan,
 }: {
   readonly read: Read<Eviction>;
-  readonly plan?: DrainPlan | undefined;
+  readonly plan?: DrainPlan;
 }) {
   return (
     <Loaded

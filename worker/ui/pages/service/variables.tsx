@@ -33,7 +33,7 @@ interface Draft {
   readonly chosen: string;
   readonly name: string;
   /** Undefined until the user has edited it. */
-  readonly value?: string | undefined;
+  readonly value?: string;
   readonly removes?: boolean;
 }
 

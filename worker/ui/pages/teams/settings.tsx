@@ -34,7 +34,7 @@ const NOTICE = "30s";
 
 export function Settings({ team }: { readonly team: Team }) {
   const { name, settings } = team;
-  const [outcome, setOutcome] = useState<{ error?: Error; back?: TeamSettings | undefined }>({});
+  const [outcome, setOutcome] = useState<{ error?: Error; back?: TeamSettings }>({});
   const { error, back } = outcome;
   const save = (to: TeamSettings, force: boolean): Promise<void> =>
     operator.teams.set(name, changesTo(to, settings), { force }).then(

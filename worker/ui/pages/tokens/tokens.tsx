@@ -269,7 +269,7 @@ function NewToken({ initial }: { readonly initial: typeof NEW_TERMS }) {
 interface CreatedProps {
   readonly lead: string;
   readonly text: string;
-  readonly warning?: string | undefined;
+  readonly warning?: string;
 }
 
 function Created({ lead, text, warning }: CreatedProps) {

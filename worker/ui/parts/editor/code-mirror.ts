@@ -27,7 +27,7 @@ export interface EditorOptions {
   /** The editor writes to it, and follows what others write. */
   readonly draft: Store<string>;
   /** Default: either. */
-  readonly format?: Format | undefined;
+  readonly format?: Format;
 }
 
 export interface Editor {

@@ -14,7 +14,7 @@ interface FilterBarProps {
   /** What is listed, in the plural. */
   readonly what: string;
   readonly names: readonly string[];
-  readonly states?: Counts | undefined;
+  readonly states?: Counts;
   /** For states that are not those of tasks, agents or frameworks. */
   readonly marks?: StateViews;
   readonly children?: Child;

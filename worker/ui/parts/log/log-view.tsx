@@ -91,9 +91,9 @@ export function MergedLogView({ sources }: { readonly sources: readonly Source[]
 
 interface FrameProps {
   readonly log: ShownLog;
-  readonly isBrief?: boolean | undefined;
+  readonly isBrief?: boolean;
   /** The streams from which a time range can be chosen. */
-  readonly dated?: readonly LogFile[] | undefined;
+  readonly dated?: readonly LogFile[];
   buttons?(range: TimeRange | undefined): Child;
   /** What is wrong with the log now. */
   remark(): Child;

@@ -19,7 +19,7 @@ import { LineSplitter } from "../../text/log-lines.ts";
 export interface LogFile {
   readonly name: string;
   /** In a merged log: the task. */
-  readonly source?: string | undefined;
+  readonly source?: string;
   /** When the task's state last changed, which dates the bucket's copy. */
   readonly endedMs?: number;
   find(): Promise<FoundOutput>;
@@ -30,9 +30,9 @@ export interface Chunk {
   readonly name: string;
   readonly lines: readonly string[];
   /** In a dated log: when the lines were written. The bucket's copy has no times. */
-  readonly timeMs?: number | undefined;
+  readonly timeMs?: number;
   /** In a merged log: the task that wrote them. */
-  readonly source?: string | undefined;
+  readonly source?: string;
 }
 
 /** What a view needs of a log. */
@@ -42,7 +42,7 @@ export type ShownLog = Pick<
 > & { readonly chunks: readonly Chunk[] };
 
 interface LogOptions {
-  readonly openingBytes?: number | undefined;
+  readonly openingBytes?: number;
   readonly isDated?: boolean;
 }
 
@@ -54,7 +54,7 @@ interface Reader extends LogFile {
   start: number;
   isOpen: boolean;
   /** In a dated log: when the last bytes that were read were written. */
-  timeMs?: number | undefined;
+  timeMs?: number;
   readonly dates: LineDates;
   /** In a dated log: the times of the bytes that existed at the opening. */
   marks: readonly OutputMark[];

@@ -48,7 +48,7 @@ export interface ProxyOptions {
   readonly busyPorts?: readonly number[];
   /** Nobody has chosen the address or the services, so each port deserves a warning. */
   readonly warnsOfPorts?: boolean;
-  readonly group?: string | undefined;
+  readonly group?: string;
   readonly trust?: Trust;
   /** Omits the global settings. */
   readonly isFragment: boolean;

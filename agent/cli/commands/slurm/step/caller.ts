@@ -25,7 +25,7 @@ export interface JobSettings {
   readonly nodeCpus: number;
   readonly nodeGpus: number;
   readonly taskCpus: number;
-  readonly taskGpus?: number | undefined;
+  readonly taskGpus?: number;
 }
 
 export interface Job extends JobSettings {

@@ -20,7 +20,7 @@ export interface TaskOrder {
   /** Files that the node opens. Without one, the stream goes through `srun`. */
   readonly files: { readonly [Name in Stream | "stdin"]?: string | undefined };
   /** It gets the standard input of `srun` itself, or all three streams of its terminal. */
-  readonly inherits?: "input" | "terminal" | undefined;
+  readonly inherits?: "input" | "terminal";
 }
 
 export interface OutputStyle {

@@ -16,10 +16,10 @@ import { instancesOfService } from "../selectors.ts";
 import type { State } from "../state.ts";
 
 export interface Source {
-  readonly agentId?: string | undefined;
-  readonly volumeIds?: readonly string[] | undefined;
+  readonly agentId?: string;
+  readonly volumeIds?: readonly string[];
   /** The running task in which the backup's command can run. */
-  readonly taskId?: string | undefined;
+  readonly taskId?: string;
 }
 
 /** One entry for each series that the service has, or would have with backups. */
@@ -36,7 +36,7 @@ export function sourceOf(state: State, spec: RunSpec, member?: number): Result<S
   const running = instances.find((it) => isServing(it) && !it.lostSinceMs);
   const instance = running ?? instances.find(({ goal }) => goal === "RUNNING") ?? instances[0];
   const ids = new Set(instance?.reservation?.volumeIds);
-  let site: { agentId: string; hostname?: string | undefined } | undefined = instance?.site;
+  let site: { agentId: string; hostname?: string } | undefined = instance?.site;
   for (const { name } of sharedVolumesOf(spec)) {
     const row = findShared(state, spec, name);
     if (!row || row.pending) return err(`the volume '${name}' has not been created yet`);

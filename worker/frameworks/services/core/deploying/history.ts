@@ -20,9 +20,9 @@ export function findDeployment(
 
 export interface HistoryRequest {
   /** Only the deployments of these services. */
-  readonly serviceIds?: readonly string[] | undefined;
+  readonly serviceIds?: readonly string[];
   /** The version of the last deployment on the page before. */
-  readonly before?: Version | undefined;
+  readonly before?: Version;
   readonly limit: number;
 }
 

@@ -59,11 +59,11 @@ export interface ServiceChange {
   readonly spec: RunSpec | undefined;
   readonly kind: "CREATE" | "DELETE" | "SCALE" | "IN_PLACE" | "RESTART";
   /** The revision that it keeps or returns to. Undefined for a new one. */
-  readonly revision?: Version | undefined;
+  readonly revision?: Version;
   /** For a step. By default, the run that it last asked for still counts. */
-  readonly run?: "NEW" | "NONE" | undefined;
+  readonly run?: "NEW" | "NONE";
   /** For a deletion. */
-  readonly keepsVolumes?: boolean | undefined;
+  readonly keepsVolumes?: boolean;
 }
 
 export interface ChangePlan {
@@ -75,7 +75,7 @@ export interface ChangePlan {
   /** The deployments that stand in its way. */
   readonly lockedBy: readonly string[];
   /** The failing deployments that it takes the place of. They are not in `lockedBy`. */
-  readonly replaces?: readonly string[] | undefined;
+  readonly replaces?: readonly string[];
 }
 
 /** A lock is not an error here: see `lockedBy`. */

@@ -41,7 +41,7 @@ interface Undoing {
   readonly author: Author;
   readonly traceparent: string | undefined;
   readonly ending: Ending;
-  readonly keepsVolumes?: boolean | undefined;
+  readonly keepsVolumes?: boolean;
 }
 
 /** Returns to the state before the deployment; what it created is deleted. */

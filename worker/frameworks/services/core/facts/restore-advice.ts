@@ -21,9 +21,9 @@ interface LostVolume {
   readonly name: string;
   /** The services that mount it. */
   readonly users: readonly string[];
-  readonly member?: number | undefined;
-  readonly backup?: EarlierBackup | undefined;
-  readonly formerNames?: readonly FormerName[] | undefined;
+  readonly member?: number;
+  readonly backup?: EarlierBackup;
+  readonly formerNames?: readonly FormerName[];
 }
 
 /** `name` is a volume's. Those that must be on one agent move with it. */
@@ -153,7 +153,7 @@ export function newestGoodBackup(
   state: State,
   serviceId: string,
   member: number | undefined,
-): { readonly id?: string | undefined; readonly atMs: number } | undefined {
+): { readonly id?: string; readonly atMs: number } | undefined {
   const { last, repository } = state.backups.get(seriesName({ serviceId, member })) ?? {};
   // A restore reads only the repository that the definition names now.
   if (repository !== state.services.get(serviceId)?.spec.rimrock.backup?.repository)

@@ -46,10 +46,7 @@ export interface Bounds {
 /** Marathon's arithmetic. The bounds differ by at least 1, or nothing could move. */
 export function rollingBounds(
   spec: RunSpec,
-  {
-    count,
-    isRollBack = false,
-  }: { readonly count: number; readonly isRollBack?: boolean | undefined },
+  { count, isRollBack = false }: { readonly count: number; readonly isRollBack?: boolean },
 ): Bounds {
   const { minimumHealthCapacity, maximumOverCapacity } = schedulingOf(spec).upgrade;
   // In floating point, 100 × 0.07 is a little more than 7.

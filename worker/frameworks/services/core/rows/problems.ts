@@ -13,16 +13,16 @@ export interface Problem {
   readonly code: ProblemCode;
   readonly sinceMs: number;
   /** The event that `service.up` has yet to end. */
-  readonly announced?: "service.degraded" | "service.down" | undefined;
+  readonly announced?: "service.degraded" | "service.down";
   /** When the symptom is announced, if it lasts and differs from what was announced. */
-  readonly alertMs?: number | undefined;
-  readonly cause?: Cause | undefined;
+  readonly alertMs?: number;
+  readonly cause?: Cause;
   /** Its alert has named `cause`, and stands for the problems with it that begin until then. */
-  readonly coversUntilMs?: number | undefined;
+  readonly coversUntilMs?: number;
   /** The service whose alert stands for this problem too. */
-  readonly coveredBy?: string | undefined;
+  readonly coveredBy?: string;
   /** Since when an announced problem has had no symptom. */
-  readonly clearedMs?: number | undefined;
+  readonly clearedMs?: number;
 }
 
 /** A series of failures, each soon after the service had come back from the one before. */
@@ -39,5 +39,5 @@ export interface InstanceFailures {
   readonly revision: string;
   readonly count: number;
   /** The incarnation that failed last. That failure is not a restart until the next launch. */
-  readonly incarnation?: number | undefined;
+  readonly incarnation?: number;
 }

@@ -19,11 +19,11 @@ export type Stall =
   | { readonly state: "PREEMPTING"; readonly untilMs: number };
 
 export interface RoomSearch {
-  readonly stall?: Stall | undefined;
+  readonly stall?: Stall;
   /** From now on, so many old instances stop before their successors start. */
-  readonly stopsFirst?: number | undefined;
+  readonly stopsFirst?: number;
   /** It could not make room by itself, so its claim reclaims. */
-  readonly reclaims?: true | undefined;
+  readonly reclaims?: true;
   /** A loan has lasted too long, so it gets no more. */
-  readonly hasOverrun?: true | undefined;
+  readonly hasOverrun?: true;
 }

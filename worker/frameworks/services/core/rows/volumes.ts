@@ -27,15 +27,15 @@ interface TakenPart extends RenameRecord {
   /** The agent has yet to remove that part. */
   readonly isLinked: boolean;
   /** A task has started on the emptied part, so it may have new data. */
-  readonly isReused?: boolean | undefined;
+  readonly isReused?: boolean;
 }
 
 /** It follows a copy between an instance's row and a standalone one. */
 export interface RenameHistory {
   /** The renames that took a part of it. */
-  readonly taken?: readonly TakenPart[] | undefined;
+  readonly taken?: readonly TakenPart[];
   /** When a rename last moved its files to another folder. */
-  readonly layoutMs?: number | undefined;
+  readonly layoutMs?: number;
   /** Oldest first. `path` is the volume's present name. */
   readonly formerNames?: readonly (FormerName & { readonly path: string })[] | undefined;
 }
@@ -51,36 +51,34 @@ interface StandaloneFields extends Row, RenameHistory {
   readonly agentId: string;
   readonly role: string;
   readonly sinceMs: number;
-  readonly hostname?: string | undefined;
+  readonly hostname?: string;
   /** Of the service that they came from. A later service with its id may have another owner. */
-  readonly owned?: Owned | undefined;
+  readonly owned?: Owned;
   /** Detached rows with the same key are attached together. */
-  readonly batch?: string | undefined;
+  readonly batch?: string;
   /** A move or restore is filling them. The next attempt destroys them. */
-  readonly isTemporary?: boolean | undefined;
+  readonly isTemporary?: boolean;
   /** While a rename is filling them: the volume with the old name, and the copy to replace. */
   readonly renames?:
-    | (RenameRecord & { readonly volumeId: string; readonly replacedKey?: string | undefined })
+    | (RenameRecord & { readonly volumeId: string; readonly replacedKey?: string })
     | undefined;
   /** The key of the copy that has all their data, through one move or several. */
-  readonly movedTo?: string | undefined;
+  readonly movedTo?: string;
   /** They were replaced while their agent was unreachable, so their data is in no other copy. */
-  readonly absence?: "LOST" | "RETURNED" | undefined;
+  readonly absence?: "LOST" | "RETURNED";
   /** See `facts/writers.ts`. `instanceId` is the instance that they will replace. */
-  readonly pause?:
-    | { readonly untilMs: number; readonly instanceId?: string | undefined }
-    | undefined;
+  readonly pause?: { readonly untilMs: number; readonly instanceId?: string } | undefined;
   /** They are yet to be created. */
-  readonly pending?: PendingVolumes | undefined;
+  readonly pending?: PendingVolumes;
 }
 
 interface PendingVolumes {
   readonly needs: Needs;
   /** What their services need on the agent. It is checked, but not reserved. */
-  readonly room?: Needs | undefined;
+  readonly room?: Needs;
   readonly author: Author;
   /** Why the agent's last offer did not fit. */
-  readonly misfit?: string | undefined;
+  readonly misfit?: string;
 }
 
 /** An instance's volumes without the instance: detached on purpose, or found after a restore. */
@@ -88,20 +86,20 @@ export interface OwnVolumeRow extends StandaloneFields {
   readonly kind: "VOLUME";
   readonly serviceId: string;
   /** A row without `volumes` gets them from its agent's next offer. */
-  readonly volumes?: readonly VolumeSize[] | undefined;
+  readonly volumes?: readonly VolumeSize[];
   /** The number of their instance's launches. */
-  readonly incarnation?: number | undefined;
+  readonly incarnation?: number;
   /** No other copy has replaced the volumes, so the service's next instance gets them back. */
-  readonly isKept?: boolean | undefined;
+  readonly isKept?: boolean;
 }
 
 /** A task without its instance. Its role is `*` if its service is unknown. */
 export interface OrphanedTaskRow extends Pick<OwnVolumeRow, TaskField> {
   readonly kind: "TASK";
   /** The keys of the shared volumes that it writes to, once they are known. */
-  readonly writes?: readonly string[] | undefined;
+  readonly writes?: readonly string[];
   /** We gave it up, and its successor waits for it to stop (`facts/writers.ts`). */
-  readonly isGivenUp?: boolean | undefined;
+  readonly isGivenUp?: boolean;
 }
 type TaskField = "seq" | "id" | "serviceId" | "agentId" | "role" | "sinceMs";
 
@@ -114,15 +112,15 @@ export interface SharedVolumeRow extends StandaloneFields {
   readonly groupId: string;
   readonly name: string;
   readonly sizeMb: number;
-  readonly isOfTenant?: boolean | undefined;
+  readonly isOfTenant?: boolean;
   /** See `volumes/last-use.ts`. */
-  readonly composeName?: string | undefined;
-  readonly images?: readonly string[] | undefined;
-  readonly isExternal?: boolean | undefined;
+  readonly composeName?: string;
+  readonly images?: readonly string[];
+  readonly isExternal?: boolean;
   /** Its group does not mount it. */
-  readonly isDetached?: boolean | undefined;
+  readonly isDetached?: boolean;
   /** Its newest good backup by a service that has been deleted, as a renamed one is. */
-  readonly backup?: EarlierBackup | undefined;
+  readonly backup?: EarlierBackup;
 }
 
 /** Equal for all copies and mounts of a shared volume. */
@@ -135,7 +133,7 @@ export interface EarlierBackup {
   readonly repository: string;
   readonly atMs: number;
   /** The volume's name in it, if the volume has been renamed since. */
-  readonly name?: string | undefined;
+  readonly name?: string;
 }
 
 /** A copy that belongs to no instance. `facts/copies.ts` decodes its state. */
@@ -169,9 +167,9 @@ export function hasConflictingFlags(row: StandaloneRow): boolean {
 export interface RecordRow extends Row {
   readonly record: VolumeRecord;
   /** It comes from an export or an agent, and no task has run on its copy since. */
-  readonly isUnverified?: boolean | undefined;
+  readonly isUnverified?: boolean;
   /** Its agent has reported that it no longer has the copy. */
-  readonly isMissing?: boolean | undefined;
+  readonly isMissing?: boolean;
 }
 
 /** An exchange of records that an agent has yet to answer: see `volume-store/agent-sync.ts`. */
@@ -182,9 +180,9 @@ export interface SyncRow extends Row {
   /** The slots to send, by the key of the agent's copy. */
   readonly slots: Readonly<Record<string, string>>;
   /** The agent may know more than we do. */
-  readonly isAwaited?: boolean | undefined;
+  readonly isAwaited?: boolean;
   /** It was connected, but did not respond in time, so it is not awaited again. */
-  readonly isTooOld?: boolean | undefined;
+  readonly isTooOld?: boolean;
   /** The agent has been in contact since this row was made, and has not been lost since. */
   readonly isHeard: boolean;
   readonly tries: number;
@@ -194,9 +192,9 @@ export interface SyncRow extends Row {
 /** One row, for catching up when our rows are older than the agents' state. */
 export interface RecoveryRow extends Row {
   /** The highest of all records so far, also of deleted ones. */
-  readonly generation?: number | undefined;
+  readonly generation?: number;
   /** While it is set, nothing starts on a volume. */
-  readonly holdUntilMs?: number | undefined;
+  readonly holdUntilMs?: number;
   /** Records with a generation in between were made after the last import's export. */
   readonly lostTime?: { readonly fromMs: number; readonly toMs: number } | undefined;
 }

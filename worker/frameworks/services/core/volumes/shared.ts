@@ -87,7 +87,7 @@ function requestShared(
     name: string;
     sizeMb: number;
     needs?: Partial<Needs>;
-    room?: Needs | undefined;
+    room?: Needs;
   },
 ): SharedVolumeRow {
   const { state } = turn;
