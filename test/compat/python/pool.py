@@ -299,6 +299,13 @@ def count():
 
 def former_partners():
     global report
+
+    def load():
+        report["counts"]["model"] = "M" if report["counts"] is counts else None
+
+    with executor(max_workers=1, initializer=load) as pool:
+        report["step"] = -1
+        assert pool.submit(lambda: counts.get("model")).result() == "M"
     with executor(max_workers=1) as pool:
         assert pool.submit(lambda: report["counts"] is counts).result()
         steps = (report.update(step=n) or pool.submit(count).result() for n in (1, 2, 3))

@@ -149,10 +149,14 @@ def rows_for_initializer(own: list[Row], newer: list[Row]) -> list[Row]:
     """It gets the call's version of what both use. The rest may need what it is about to set up."""
     # The program may have deleted what only the initializer needs.
     newer = [row for row in newer if row[2]]
-    names = {row[0] for row in own}
-    common = [row for row in newer if row[0] in names]
+    # Unchanged globals keep the initializer's pickle, which may join them with more partners.
+    pickles = {row[:2]: row[2] for row in own}
+    former: dict[Segments, set[Segments | None]] = {}
+    for row in newer:
+        former.setdefault(row[2], set()).add(pickles.get(row[:2]))
+    newer = [row for row in newer if None in former[row[2]] or len(former[row[2]]) > 1]
     # A changed definition or a joined pickle may need any of the call's other globals.
-    if all(row in own for row in common):
+    if {row[0] for row in own}.isdisjoint(row[0] for row in newer):
         newer = [row for row in newer if row[0].startswith(MODULE_PREFIX)]
     return own + newer
 
