@@ -35,6 +35,16 @@ test("a plan does not count another team's idle reservation as free", async () =
   expect(text).toMatch(/Insufficient CPU/);
 });
 
+test("a plan for two teams counts the reservation that the first takes only once", async () => {
+  const { cluster } = await openShell({
+    agents: [{ resources: "cpus:4;cpus(shop):4;mem:4096;ports:[31000-31009]" }],
+  });
+  const apps = ["shop", "ml"].map((role) => app(role, { role, cpus: 4, instances: 1 }));
+  const { status, text } = await cluster.request("POST", "/services?plan=true", { id: "/", apps });
+  expect(status, text).toBe(200);
+  expect(text).not.toMatch(/Insufficient CPU/);
+});
+
 test("a list asks the master about five sizes, and equal sizes share a question", async () => {
   const { cluster, operator, deploy } = await openShell();
   const sizes = [11, 12, 13, 14, 15, 16, 11];

@@ -7,6 +7,7 @@ import type { ListedFleet } from "../../protocol/fleets/fleets.ts";
 import type { Amounts } from "../../protocol/records/records.ts";
 import type { WhyGroup } from "../../protocol/rimrock/operator.ts";
 import type { RunFit } from "../../protocol/runs/runs.ts";
+import { mayUse } from "../../resources/roles.ts";
 import { idleText, spareLoads } from "../../sdk/idle-services.ts";
 import type { Operator } from "../../sdk/operator.ts";
 import { type Capacity, capacityFor, type KnownAgent } from "../../sdk/placement/capacity.ts";
@@ -64,11 +65,16 @@ interface Among extends Kind {
 interface ActiveAgent {
   readonly machine: Machine;
   free: Amounts;
+  readonly idle_reserved: Record<string, Amounts>;
+}
+
+function beyond(amounts: Amounts, taken: Amounts): Amounts {
+  return Object.fromEntries(Object.entries(minus(amounts, taken)).filter(([, it]) => it > 0));
 }
 
 /** The agent with what is free for work of this role, and with `more`. */
-function roomFor({ role }: Needs, { machine, free }: ActiveAgent, more?: Amounts): KnownAgent {
-  return withRoom(machine, plus(minus(free, reservedAgainst(machine, role)), more));
+function roomFor({ role }: Needs, agent: ActiveAgent, more?: Amounts): KnownAgent {
+  return withRoom(agent.machine, plus(minus(agent.free, reservedAgainst(agent, role)), more));
 }
 
 /** The agents and quotas at one moment. `allocate` lets several definitions compete for them. */
@@ -114,7 +120,12 @@ export class FitCheck {
     for (const machine of machines.filter(({ state }) => state === "ACTIVE")) {
       const conflict = context.timing && maintenanceConflict(windowOf(machine), context.timing);
       if (conflict) this.#closed.set(machine, conflict.phrase);
-      else this.#active.set(machine.id, { machine, free: freeOn(machine) });
+      else
+        this.#active.set(machine.id, {
+          machine,
+          free: freeOn(machine),
+          idle_reserved: { ...machine.idle_reserved },
+        });
     }
   }
 
@@ -283,11 +294,18 @@ export class FitCheck {
       agent.free = plus(agent.free, amountsOn(agent.machine));
   }
 
-  /** Negative amounts are freed. */
-  allocate(agentId: string, amounts: Amounts): void {
+  /** Negative amounts are freed. Work of `role` uses the role's reservations first. */
+  allocate(agentId: string, amounts: Amounts, role?: string): void {
     const agent = this.#active.get(agentId);
-    if (agent !== undefined) agent.free = minus(agent.free, amounts);
-    else this.fleetRoom.allocate(agentId, amounts);
+    if (agent === undefined) {
+      this.fleetRoom.allocate(agentId, amounts);
+      return;
+    }
+    agent.free = minus(agent.free, amounts);
+    let rest = amounts;
+    for (const [to, idle] of Object.entries(agent.idle_reserved))
+      if (role !== undefined && mayUse(role, to))
+        [agent.idle_reserved[to], rest] = [beyond(idle, rest), beyond(rest, idle)];
   }
 }
 

@@ -86,7 +86,10 @@ export function* searchAgents(
           free: freeOf(entry, sees),
           holds: claims.holdsOn(entry.id),
           yielding: state.index.spareKeys.size > 0 ? yieldingOf(entry, sees) : undefined,
-          idle_reserved: idleReservedOf(state, entry),
+          idle_reserved:
+            query.fields?.includes("idle_reserved") === false
+              ? undefined
+              : idleReservedOf(state, entry),
           every_agent: entry.row && needsOn?.(entry.row),
           lacks: entry.row && lacksIn(state.tables, entry.row),
           rimrock_version: entry.row && (entry.row.rimrockVersion ?? "0.1.0"),

@@ -273,7 +273,8 @@ function moveOf(
   const stopsFirst = forbidsOverlap(spec, here.length + elsewhere.length);
   const quota = stopsFirst ? undefined : check.quota.shortage(spec.role, amountsOf(spec, 1));
   // Without quota, its instances leave that room to the services that follow.
-  for (const { agentId } of quota ? [] : sites) check.allocate(agentId, amountsOf(spec, 1));
+  for (const { agentId } of quota ? [] : sites)
+    check.allocate(agentId, amountsOf(spec, 1), spec.role);
   const avoided = [...excluded].flatMap((id) => id ?? []);
   const demand = { needs, count: here.length, reclaims: true, avoided, replaces: here, stopsFirst };
   return { demand, peers, placed: sites.length, meetsHolds: check.meetsHolds(sites), quota };

@@ -358,7 +358,7 @@ function takeRoom(state: State, check: FitCheck, wish: Wish, needs: Needs): stri
   for (const instance of launched)
     check.allocate(instance.site?.agentId ?? "", amountsOf(definitionOf(state, instance).spec, -1));
   const { sites, sentence } = check.placeWithFleets(needs, instancesOf(spec), kindOf(spec));
-  for (const { agentId } of sites) check.allocate(agentId, amountsOf(spec, 1));
+  for (const { agentId } of sites) check.allocate(agentId, amountsOf(spec, 1), spec.role);
   if (sentence === undefined) return undefined;
   const work = { needs, instances: instancesOf(spec), ...kindOf(spec) };
   const why = check.withFleets(work, check.withUnavailable(needs, sentence));
