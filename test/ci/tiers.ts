@@ -67,26 +67,18 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "agent/api/sessions": ["agent/api/", "agent/containerizer/"],
   "agent/containerizer/cdi": ["agent/containerizer/", "test/agent/containerizer/"],
   "agent/containerizer/cgroup-v2": ["agent/containerizer/", "test/agent/containerizer/"],
-  "agent/containerizer/containerizer": [
-    "agent/system/",
-    "agent/containerizer/",
-    "test/agent/containerizer/",
-  ],
+  "agent/containerizer/containerizer": ["agent/containerizer/", "test/agent/containerizer/"],
   "agent/containerizer/docker": ["agent/containerizer/docker/"],
   "agent/containerizer/docker-contract": ["agent/containerizer/", "test/agent/containerizer/"],
   "agent/containerizer/docker-faults": ["agent/containerizer/docker/"],
-  "agent/containerizer/images/images": ["agent/system/", "agent/containerizer/"],
+  "agent/containerizer/images/images": ["agent/containerizer/"],
   "agent/containerizer/images/runtime": [
     "agent/containerizer/",
     "worker/protocol/docker/",
     "test/agent/containerizer/",
   ],
-  "agent/containerizer/runtime-contract": [
-    "agent/system/",
-    "agent/containerizer/",
-    "test/agent/containerizer/",
-  ],
-  "agent/containerizer/images/umoci": ["agent/containerizer/images/"],
+  "agent/containerizer/runtime-contract": ["agent/containerizer/", "test/agent/containerizer/"],
+  "agent/containerizer/images/umoci": ["agent/system/", "agent/containerizer/images/"],
   "agent/host/groups-and-volumes": ["agent/core/", "agent/host/", "agent/containerizer/"],
   "agent/host/images": ["agent/host/", "agent/containerizer/"],
   "agent/host/offline": ["agent/core/", "agent/host/", "agent/containerizer/"],
@@ -386,7 +378,10 @@ export const SECOND_TIER: ReadonlyMap<string, readonly string[]> = new Map(
 
 /** The files of the second tier that cover one of the `changed` files, or are among them. */
 export function affectedBy(changed: readonly string[]): string[] {
-  const isChanged = (prefix: string): boolean => changed.some((path) => path.startsWith(prefix));
+  // The containerizer and the agent's host are built on the tools of `agent/system/`.
+  const isSystem = changed.some((path) => path.startsWith("agent/system/"));
+  const all = isSystem ? [...changed, "agent/containerizer/", "agent/host/"] : changed;
+  const isChanged = (prefix: string): boolean => all.some((path) => path.startsWith(prefix));
   return [...SECOND_TIER]
     .filter(([file, paths]) => [file, ...paths].some(isChanged))
     .map(([file]) => file);
