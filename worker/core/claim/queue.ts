@@ -278,7 +278,7 @@ function firstClaims(
   // `entitled.ts` admits one that could take the room which the first has collected.
   const mayStartNow = (claim: ClaimRow, first: ClaimRow): boolean =>
     (index.spareKeys.size > 0 || (claim.together === true && fitsFreeRoom(claim))) &&
-    reclaimingOf(state, claim) === undefined &&
+    reclaimingOf(state, claim, { ignoresHolds: true }) === undefined &&
     (!ranksAsGuaranteed(state, claim) ||
       ranksAsGuaranteed(state, first) ||
       !index.holdsOfClaim(keyOf.claim(first)).some(hasBegun));

@@ -22,7 +22,7 @@ import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import { type Candidate, excessOf, type Members, rowsOf, spareUnits } from "./candidates.ts";
-import { creditOf, keptFrom } from "./kept-quota.ts";
+import { keptFrom } from "./kept-quota.ts";
 import { Fitter } from "./openings.ts";
 import { isWithinGuarantee } from "./queue.ts";
 import { yieldsQuota } from "./quota.ts";
@@ -81,6 +81,63 @@ export function leftByLimit(
     state,
     gone.filter(({ role }) => isOwn(role)),
   );
+  const { byClaim, isGrown } = collectedInTeam(state, claim, gone);
+  const ofOthers = [...byClaim].filter(([key]) => key !== keyOf.claim(claim) && !isAwaited(key));
+  // Once the claim preempts, later claims give up what they hold.
+  const isTaken = (key: string, row: Holder): boolean =>
+    horizon === "LATER" && "wanted" in row && yieldsQuota(state, key, claim, row.resources);
+  const keepsSetAside = (key: string): boolean =>
+    !isGrown(key) && isLeft(state, claim, key, horizon);
+  // A claim that catches up may have collected or set aside more than it preempts for.
+  const surplusFor = (key: string): Quantities => {
+    if (!isAwaited(key) || !state.tables.plan.get(key)?.catchUp || key === keyOf.claim(claim))
+      return {};
+    const setAside = setAsideIn(state, top, (it) => it === key && keepsSetAside(it));
+    const held = addQuantities(countedIn(state, byClaim.get(key) ?? []), setAside);
+    const awaited = awaitedFor(key);
+    return Object.fromEntries(
+      Object.entries(held).map(([kind, it]) => [kind, Math.max(0, it - quantityOf(awaited, kind))]),
+    );
+  };
+  const awaitedFor = (key: string): Quantities =>
+    awaitedBeside(state, claim, (_, other) => other === key);
+  const awaited = [
+    awaitedBeside(state, claim, (role) => horizon !== "NOW" && isOwn(role)),
+    ...state.index
+      .preemptingClaims()
+      .filter(({ role }) => isOwn(role))
+      .map((it) => surplusFor(keyOf.claim(it))),
+    countedIn(
+      state,
+      ofOthers.flatMap(([key, rows]) => rows.filter((it) => !isTaken(key, it))),
+    ),
+    setAsideIn(state, top, (key) => !isAwaited(key) && keepsSetAside(key)),
+  ].reduce(addQuantities);
+  const countedFor = (key: string): Quantities =>
+    isAwaited(key)
+      ? addQuantities(awaitedFor(key), surplusFor(key))
+      : countedIn(state, byClaim.get(key) ?? []);
+  const limits = state.tables.role.get(top)?.quota?.limits ?? {};
+  const byLimit: Record<string, number> = {};
+  for (const kind of Object.keys(countedSizeOf(state, claim))) {
+    const used = state.allocation.roleUse().usedBy(top, kind) + quantityOf(awaited, kind);
+    const kept = keptFrom(state, claim, kind, countedFor);
+    if (Object.hasOwn(limits, kind))
+      byLimit[kind] = quantityOf(limits, kind) - used - kept + quantityOf(freed, kind);
+  }
+  return byLimit;
+}
+
+/** By claim, what the team's claims keep from this one, and which of them grow once `gone` have. */
+function collectedInTeam(
+  state: MasterState,
+  claim: ClaimRow,
+  gone: readonly Holder[],
+): {
+  readonly byClaim: ReadonlyMap<string, readonly Holder[]>;
+  readonly isGrown: (key: string) => boolean;
+} {
+  const isOwn = (role: string): boolean => topRole(role) === topRole(claim.role);
   // A more urgent hold that has or gains room would take the freed quota first.
   const freedOn = new Set(gone.map(({ agentId }) => agentId));
   const grown = (hold: HoldRow): HoldRow =>
@@ -101,64 +158,10 @@ export function leftByLimit(
         it.delivery && isOwn(it.role) ? { ...it, claimId: it.delivery.claimId } : [],
       ),
   ];
-  const byClaim = groupBy(collected, (it) => claimKey(it.frameworkId, it.claimId));
-  const ofOthers = [...byClaim].filter(([key]) => key !== keyOf.claim(claim) && !isAwaited(key));
-  // Once the claim preempts, later claims give up what they hold.
-  const isTaken = (key: string, row: Holder): boolean =>
-    horizon === "LATER" && "wanted" in row && yieldsQuota(state, key, claim, row.resources);
-  const isGrown = (key: string): boolean =>
-    state.index.holdsOfClaim(key).some((hold) => grown(hold) !== hold);
-  const awaited = [
-    horizon === "NOW" ? {} : awaitedInTeam(state, claim, horizon),
-    countedIn(
-      state,
-      ofOthers.flatMap(([key, rows]) => rows.filter((it) => !isTaken(key, it))),
-    ),
-    setAsideIn(
-      state,
-      top,
-      (key) => !isAwaited(key) && !isGrown(key) && isLeft(state, claim, key, horizon),
-    ),
-  ].reduce(addQuantities);
-  // A claim that catches up holds for more than is awaited, and the rest of its quota stays kept.
-  const countedFor = (key: string): Quantities =>
-    isAwaited(key)
-      ? awaitedBeside(state, claim, (_, other) => other === key)
-      : countedIn(state, byClaim.get(key) ?? []);
-  const limits = state.tables.role.get(top)?.quota?.limits ?? {};
-  const byLimit: Record<string, number> = {};
-  for (const kind of Object.keys(countedSizeOf(state, claim))) {
-    const used = state.allocation.roleUse().usedBy(top, kind) + quantityOf(awaited, kind);
-    const kept = keptFrom(state, claim, kind, countedFor);
-    if (Object.hasOwn(limits, kind))
-      byLimit[kind] = quantityOf(limits, kind) - used - kept + quantityOf(freed, kind);
-  }
-  return byLimit;
-}
-
-/**
- * What the team's other claims preempt for. One that catches up may have collected or set aside
- * more than that, and keeps it. `keptFrom` counts the same for a claim with kept quota.
- */
-function awaitedInTeam(state: MasterState, claim: ClaimRow, horizon: Horizon): Quantities {
-  const top = topRole(claim.role);
-  const sums = [awaitedBeside(state, claim, (role) => topRole(role) === top)];
-  for (const other of state.index.preemptingClaims()) {
-    const key = keyOf.claim(other);
-    if (!state.tables.plan.get(key)?.catchUp || key === keyOf.claim(claim)) continue;
-    if (topRole(other.role) !== top || outranks(state, claim.role, other.role)) continue;
-    if (creditOf(state, other)) continue;
-    const setAside = setAsideIn(
-      state,
-      top,
-      (it) => it === key && isLeft(state, claim, it, horizon),
-    );
-    const held = addQuantities(countedIn(state, state.index.holdsOfClaim(key)), setAside);
-    const awaited = awaitedBeside(state, claim, (_, it) => it === key);
-    for (const [kind, amount] of Object.entries(held))
-      sums.push({ [kind]: Math.max(0, amount - quantityOf(awaited, kind)) });
-  }
-  return sums.reduce(addQuantities);
+  return {
+    byClaim: groupBy(collected, (it) => claimKey(it.frameworkId, it.claimId)),
+    isGrown: (key) => state.index.holdsOfClaim(key).some((hold) => grown(hold) !== hold),
+  };
 }
 
 /** A claim that has given notice goes before its team's equals, unless those are owed too. */
