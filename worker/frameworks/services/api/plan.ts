@@ -23,6 +23,7 @@ import { possibleAgents } from "../core/facts/home.ts";
 import { unroutedWarnings } from "../core/facts/reach.ts";
 import { unprotectedServices } from "../core/instances/preemption.ts";
 import { rollingBounds } from "../core/rows/bounds.ts";
+import { isServing } from "../core/rows/instance-facts.ts";
 import { type SharedVolumeRow, sharedKeyOf, stageOf } from "../core/rows/volumes.ts";
 import { definitionOf, instancesOfService, ownedOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
@@ -207,7 +208,8 @@ function plannedService(visit: ServicesVisit, change: Described): PlannedService
   const instances = instancesOfService(state, id);
   const data = volumeEffects(visit, change);
   const warnings = [...(spec && kind !== "SCALE" ? specWarnings(spec) : []), ...data.warnings];
-  const stopped = instances.filter((it) => it.launch && it.revision !== revision).length;
+  const outdated = instances.filter((it) => it.launch && it.revision !== revision);
+  const stopped = outdated.length;
   if (spec && kind !== "SCALE")
     warnings.push(...headerWarnings(spec, before?.spec), ...sharingWarnings(visit, spec));
   if (spec) warnings.push(...unroutedWarnings(state, spec, () => possibleAgents(state, spec)));
@@ -216,7 +218,9 @@ function plannedService(visit: ServicesVisit, change: Described): PlannedService
   // The instances may never have left the version that a rollback returns to.
   const isInPlace = change.isRollBack && stopped + exited === 0;
   const shown = isInPlace ? fields.map((it) => ({ ...it, restarts: false })) : fields;
-  const facts = { outdated: stopped, exited, isEdited: fields.length > 0 };
+  // An update may stop at once an instance that has never worked (`failedAttempts`).
+  const working = outdated.filter((it) => it.launch?.isProved || isServing(it)).length;
+  const facts = { outdated: stopped, working, exited, isEdited: fields.length > 0 };
   const stops = stopped > 0 ? ` (stops ${counted(stopped)})` : "";
   const title = spec ? titleOf(change, spec, facts) : `Delete ${id}${stops}`;
   const isRolling = spec && kind === "RESTART" && stopped > 0;
@@ -276,7 +280,12 @@ function volumeEffects(
 function titleOf(
   { id, kind, before, isRollBack, run, way }: Described,
   spec: RunSpec,
-  { outdated, exited, isEdited }: Record<"outdated" | "exited", number> & { isEdited: boolean },
+  {
+    outdated,
+    working,
+    exited,
+    isEdited,
+  }: Record<"outdated" | "working" | "exited", number> & { isEdited: boolean },
 ): string {
   const [from, to] = [countOf(before?.spec), countOf(spec)];
   const { set, everyAgent, pool } = spec.rimrock;
@@ -292,7 +301,7 @@ function titleOf(
     if (outdated === 0) return `${verb} ${id} (${size}, no restarts needed)`;
     const count = everyAgent || pool ? outdated : to;
     const left = way?.type === "STOPS_FIRST" ? way.kept : outdated;
-    const kept = Math.min(rollingBounds(spec, { count, isRollBack }).minHealthy, left);
+    const kept = Math.min(rollingBounds(spec, { count, isRollBack }).minHealthy, left, working);
     const pace = kept > 0 ? `keeping at least ${kept} running` : "with possible downtime";
     return `${verb} ${id} (replaces ${counted(outdated)}, ${set ? "one at a time" : pace})`;
   }
