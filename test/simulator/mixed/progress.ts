@@ -103,6 +103,13 @@ export function* judgeServices(moments: Moments) {
         return it.at >= at && isOwn && then.allowance(work) < 0;
       };
       if (after.all("reboot").some(isOver)) continue;
+      // The instance crashes while its agent is away, and the agent brings back the team's batch work.
+      const failsAway = ({ machine, state, end }: Placed): boolean =>
+        state === "failed" &&
+        ["cut", "agentCrash"]
+          .flatMap((it) => after.all(it))
+          .some((it) => it.machine === machine && it.at < end && end < it.at + it.lasts);
+      if (after.started(work).some(failsAway) && after.allowance(work) < work.cpus) continue;
       const scales = after.all("scale", work).filter((it) => it.at >= since);
       const had = Math.min(
         // An instance and the successor that borrows its CPUs have room for one.
