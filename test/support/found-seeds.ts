@@ -308,6 +308,8 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 218468, bug: "a plan counted another team's idle reservation as free" },
     { seed: 219129, bug: "a claim preempted in a loop for quota that a colleague's catch-up held" },
     { seed: 222423, bug: "a plan counted on an instance that had never worked" },
+    { seed: 223463, bug: "the judge expected a service to exceed its limit after two faults" },
+    { seed: 224260, bug: "a subrole got room in a loop that its urgent sibling then preempted" },
     { seed: 218537, bug: "a right to reclaim and a colleague's holds ended each other in a loop" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [

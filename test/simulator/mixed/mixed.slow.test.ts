@@ -125,6 +125,25 @@ test("a person's room is offered whole, although another team holds a part of it
   expect(judge(await play(scenario))).toEqual([]);
 });
 
+test("small GPU tasks reclaim nothing that an urgent sibling's larger task would take", async () => {
+  const scenario = example([{ cpus: 4, shares: 4 }, 4], 400, [
+    { at: 0, type: "policy", policy: "drf", reclaimAfter: 30 },
+    ...[notice("a"), notice("c"), priority("a/x")],
+    submit(5, "run0", "c", [4, 1], { host: "m0" }),
+    submit(10, "run1", "a/x", [ENDLESS, 1]),
+    submit(20, "job2", "a/y", [6, 0.5], { shares: 1 }),
+    submit(20, "run3", "b", [ENDLESS, 4], { host: "m1" }),
+  ]);
+  const { tasks } = await play(scenario, 400);
+  expect(tasks.filter(({ name, state }) => name === "job2" && state === "killed")).toEqual([]);
+});
+
+test("a subrole wins no contest for room that its urgent sibling would preempt it for", async () => {
+  const { tasks } = await play(generate(224260), 420);
+  const isBrief = ({ state, start, end }) => state === "killed" && end < start + 2;
+  expect(tasks.filter((it) => it.name === "run4" && isBrief(it))).toEqual([]);
+});
+
 test.each(openSeeds())("open seed $seed still fails", async (open) => {
   expectStillOpen(open, judge(await play(generate(open.seed))));
 });

@@ -11,8 +11,11 @@ import type { AgentId } from "../../protocol/ids.ts";
 import { add, common, isEmpty, NO_RESOURCES } from "../../resources/algebra.ts";
 import { quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
+import { topRole } from "../../resources/roles.ts";
 import { notShared } from "../../resources/shared.ts";
 import { applyRules } from "../allocator/rules.ts";
+import { unitOf } from "../facts/claim.ts";
+import { noticeOf, outranks } from "../facts/role.ts";
 import { CONTEST_ANSWER_MS, isUnresponsive } from "../offer/backoff.ts";
 import type { Contest } from "../state/claim-agenda.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
@@ -199,6 +202,7 @@ function askNext(
     const held = sumOf(holds);
     const room = add(held, free);
     if (isEmpty(likelyUse(agent, room))) continue;
+    if (wouldBePreempted(state, client, { agent, room, asked })) continue;
     claims.work -= CLIENT_WORK;
     // Quota must see the held resources as free, too.
     const lenders = state.allocation.hasQuota() ? holds : [];
@@ -221,6 +225,29 @@ function askNext(
     return true;
   }
   return false;
+}
+
+/**
+ * Whether a more urgent sibling waits for such room, and has not been asked. It may be kept out of
+ * the contest, as by another team's right to reclaim, and would then preempt the winner at once.
+ */
+function wouldBePreempted(
+  state: MasterState,
+  { role }: Client,
+  { agent, room, asked }: { agent: AgentRow; room: Resources; asked: readonly string[] },
+): boolean {
+  const { claims, tables } = state;
+  if (!claims.mayPreempt || noticeOf(tables.role, role) === undefined) return false;
+  claims.work -= claims.ranks.size >> 2;
+  return [...claims.ranks.keys()].some((key) => {
+    const claim = tables.claim.get(key);
+    if (!claim || topRole(claim.role) !== topRole(role) || !outranks(state, claim.role, role))
+      return false;
+    const { declines, obstacle } = tables.plan.get(key) ?? {};
+    if (declines || obstacle || asked.includes(clientKey(claim))) return false;
+    const fitter = new Fitter(state, claim);
+    return fitter.accepts(agent) && fitter.instancesIn(room) >= unitOf(claim);
+  });
 }
 
 /**

@@ -5,10 +5,17 @@
  */
 
 import { GPU_SHARE } from "../../protocol/agents/gpu-attributes.ts";
-import { addQuantities, containsQuantities, quantityOf } from "../../resources/quantities.ts";
+import {
+  addQuantities,
+  containsQuantities,
+  quantityOf,
+  scaleQuantities,
+} from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { groupBy, groupsOf } from "../../std/groups.ts";
+import { mostOf } from "../facts/claim.ts";
+import { wantsGpus } from "../facts/gpus.ts";
 import { noticeOf, outranks, type RoleRows } from "../facts/role.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import { type PastUseRow, pastUseKey } from "../state/share-rows.ts";
@@ -81,14 +88,18 @@ export function feasibleClaims(tables: Tables): readonly ClaimRow[] {
     own.slice(0, SIZES_COMPARED),
   );
   const byTeam = groupBy(takers, ({ role }) => topRole(role));
-  const isDisplaced = ({ role, resources }: ClaimRow): boolean =>
-    noticeOf(tables.role, role) !== undefined &&
-    (byTeam.get(topRole(role)) ?? []).some(
+  const isDisplaced = (claim: ClaimRow): boolean => {
+    const { role } = claim;
+    if (noticeOf(tables.role, role) === undefined) return false;
+    // GPU tasks are packed, so several small ones together make room for a larger task.
+    const room = scaleQuantities(claim.resources, wantsGpus(claim) ? mostOf(claim) : 1);
+    return (byTeam.get(topRole(role)) ?? []).some(
       (it) =>
         it.role !== role &&
-        containsQuantities(resources, it.resources) &&
+        containsQuantities(room, it.resources) &&
         outranks({ tables }, it.role, role),
     );
+  };
   return claims.filter((it) => !isDisplaced(it));
 }
 
