@@ -96,20 +96,13 @@ export function* judgeServices(moments: Moments) {
     const since = Math.min(at, ...cuts.map((it) => it.at));
     for (const work of after.works.filter((it) => isService(it) && !isCrashing(it))) {
       if (work.kind === "daemon" || (after.notice(work) && !work.volume)) continue;
-      // An earlier fault has put the team above its limit, and then the service's machine reboots.
-      const isOver = ({ machine, ...it }) => {
-        const then = new Moment(history, it.at - 0.001);
-        const isOwn = then.tasksOf(work).some((task) => task.machine === machine);
-        return it.at >= at && isOwn && then.allowance(work) < 0;
+      // A returned agent has put the team's services alone above its limit, and then an instance ends.
+      const endsOver = ({ end }: Placed): boolean => {
+        const then = new Moment(history, end - 0.001);
+        return then.allowance(work, then.occupying.filter(isService)) < 0;
       };
-      if (after.all("reboot").some(isOver)) continue;
-      // The instance crashes while its agent is away, and the agent brings back the team's batch work.
-      const failsAway = ({ machine, state, end }: Placed): boolean =>
-        state === "failed" &&
-        ["cut", "agentCrash"]
-          .flatMap((it) => after.all(it))
-          .some((it) => it.machine === machine && it.at < end && end < it.at + it.lasts);
-      if (after.started(work).some(failsAway) && after.allowance(work) < work.cpus) continue;
+      if (after.started(work).some((it) => at <= it.end && it.end < after.at && endsOver(it)))
+        continue;
       const scales = after.all("scale", work).filter((it) => it.at >= since);
       const had = Math.min(
         // An instance and the successor that borrows its CPUs have room for one.

@@ -5,18 +5,12 @@ import type { OfferRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { runsServices } from "./framework.ts";
 
-/** Within this time, an agent that has returned reports what has ended in its absence. */
-const REPORT_MS = 5_000;
-
 /**
  * Batch work can put a team above its limit, as when a lost agent returns. The successor of a
- * service's task adds nothing to that excess, unless its agent has been away meanwhile.
+ * service's task adds nothing to that excess.
  */
 export function isForSuccessor({ tables }: MasterState, row: KeptRow): boolean {
-  const { returnedMs = -Infinity } = tables.agent.get(row.agentId) ?? {};
-  const wasAway = row.quota !== undefined || row.createdMs <= returnedMs + REPORT_MS;
-  if (wasAway || row.taskId === undefined) return false;
-  return runsServices(tables.framework.get(row.frameworkId));
+  return row.taskId !== undefined && runsServices(tables.framework.get(row.frameworkId));
 }
 
 export function isOfferForSuccessors(state: MasterState, offer: OfferRow): boolean {

@@ -126,6 +126,8 @@ export interface TargetRow extends Row {
   readonly kept?: Kept;
   /** The instance count before an agent's loss, a drain or a move; the limit for reclaiming. */
   readonly hadCount?: number;
+  /** `hadCount` before an agent returned, perhaps with instances that were replaced. */
+  readonly returned?: { readonly hadCount: number; readonly untilMs: number };
   /** For a one-off task: until when it waits, because tasks are being preempted for it. */
   readonly preemptsUntilMs?: number;
   /** Since when it has had instances left to launch. */

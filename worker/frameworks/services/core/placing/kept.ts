@@ -34,6 +34,8 @@ import type { Turn } from "../turn.ts";
 
 /** After a backoff, a deadline or a pause, the next launch needs this long at most. */
 const MARGIN_MS = 60_000;
+/** Within this time, an agent that has returned reports what has ended in its absence. */
+const REPORT_MS = 5_000;
 /** Well within the share of one built-in framework. */
 const KEEPS_MAX = 5_000;
 
@@ -41,11 +43,18 @@ const KEEPS_MAX = 5_000;
 export function noteEnd(turn: Turn, status: mesos.TaskStatus): void {
   const { state } = turn;
   const { task_id, agent_id, rimrock_preempted_by } = status;
-  if (!isTerminal(status.state) && !isAway(status.state)) return;
+  const hasEnded = isTerminal(status.state) || isAway(status.state);
+  if (!hasEnded && status.reason !== "REASON_AGENT_REREGISTERED") return;
   const { specId: serviceId = "", instanceId = "" } = parseTaskId(task_id.value) ?? {};
   const target = state.targets.get(serviceId);
   const instance = state.instances.get(instanceId);
   if (target === undefined || agent_id === undefined || rimrock_preempted_by) return;
+  if (!hasEnded) {
+    const [hadCount, untilMs] = [target.hadCount, turn.nowMs + REPORT_MS];
+    if (hadCount && !isReporting(target, turn.nowMs))
+      state.targets.put({ ...target, returned: { hadCount, untilMs } });
+    return;
+  }
   const { spec } = definitionAt(state, serviceId, instance?.version ?? target.version);
   const isLost = isAway(status.state) || status.state === "TASK_GONE_BY_OPERATOR";
   if (instance && isProtected(instance) && !isLost) return;
@@ -68,6 +77,11 @@ export function noteEnd(turn: Turn, status: mesos.TaskStatus): void {
     state.targets.put({ ...target, hadCount: launchedCount(counted, lostAgentId) });
   }
   keepFrom(turn, serviceId, { role: spec.role, agentId: agent_id.value }, forMs);
+}
+
+/** Whether a returned agent may yet report that an instance which it seems to run has ended. */
+function isReporting({ returned }: TargetRow, nowMs: number): boolean {
+  return returned !== undefined && nowMs < returned.untilMs;
 }
 
 export function withUnprotected(
@@ -115,9 +129,13 @@ function keepFrom(
 ): void {
   const { state, nowMs, dirty } = turn;
   const target = state.targets.get(id);
-  if (target)
-    state.targets.put({ ...target, kept: { endedMs: nowMs, untilMs: nowMs + forMs, ...where } });
   dirty.add(id);
+  if (target === undefined) return;
+  // With earlier ends, the service may have had room for more instances than it has launched.
+  const known = isReporting(target, nowMs) ? target.returned : (target.kept ?? target);
+  const hadCount = state.index.everyAgent.has(id) ? undefined : known?.hadCount;
+  const kept = { endedMs: nowMs, untilMs: nowMs + forMs, ...where, ...(hadCount && { hadCount }) };
+  state.targets.put({ ...target, kept });
 }
 
 export function keepsOf({ index, targets }: State): readonly sharing.Keep[] {
@@ -166,7 +184,10 @@ export function keptOf(state: State, replicas: Replicas): Kept | undefined {
   const amounts = [...new Set(sizes.flatMap((it) => [...it.keys()]))].flatMap((kind) => {
     const each = Math.max(...sizes.map((it) => it.get(kind) ?? 0));
     const lacking = (wanted - settled.length) * each - sumOf(running, kind);
-    const needed = isOnlyForLost ? sumOf(lost, kind) : Math.max(lacking, sumOf(waiting, kind));
+    const unmet = Math.max(lacking, sumOf(waiting, kind));
+    // The room of a replaced instance would go to one that never had any, with another's quota.
+    const most = (kept.hadCount ?? Infinity) * each - sumOf(running, kind);
+    const needed = isOnlyForLost ? sumOf(lost, kind) : Math.min(unmet, most);
     const amount = Math.round(needed * 1_000) / 1_000;
     return amount > 0 ? [[kind, Math.min(amount, CLAIM_AMOUNT_MAX)] as const] : [];
   });
