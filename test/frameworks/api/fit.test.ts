@@ -45,6 +45,21 @@ test("a plan for two teams counts the reservation that the first takes only once
   expect(text).not.toMatch(/Insufficient CPU/);
 });
 
+test("a plan counts what another team's guarantee keeps free", async () => {
+  const { cluster, start, deploy } = await openShell({
+    agents: [{ resources: "cpus:8;mem:4096;ports:[31000-31009]" }],
+  });
+  await start("quota set ml --guarantee cpus=4").end();
+  await deploy(app("web", { role: "shop", cpus: 3, instances: 1 }));
+  await cluster.advance(5_000);
+  const planOf = async (role: string, cpus: number) => {
+    const more = app("more", { role, cpus, instances: 1 });
+    return (await cluster.request("POST", "/services?plan=true", more)).text;
+  };
+  expect(await planOf("shop", 2)).toMatch(/guarantees of other teams keep 4 cpus free/);
+  expect((await planOf("shop", 1)) + (await planOf("ml", 5))).not.toMatch(/misfit/);
+});
+
 test("a list asks the master about five sizes, and equal sizes share a question", async () => {
   const { cluster, operator, deploy } = await openShell();
   const sizes = [11, 12, 13, 14, 15, 16, 11];

@@ -30,6 +30,28 @@ function besideGpuTeam(...work) {
 }
 
 export const EXAMPLES = {
+  "an update's plan counts the quota of its team's spare work": example([4, 4], 300, [
+    quota("b", { limit: 4 }),
+    submit(10, "service0", "b", [1, 1]),
+    submit(20, "job1", "b", [6, 1], { ...spare, seconds: 600 }),
+    { at: 100, type: "update", name: "service0" },
+  ]),
+  "a drain's plan counts what another team's guarantee keeps free": example([4, 4], 400, [
+    quota("c", { guarantee: 4 }),
+    submit(10, "service0", "b", [1, 1]),
+    { at: 60, type: "drain", name: "service0", deadline: 200, lasts: 240 },
+  ]),
+  "a drain's plan does not count what its team holds on the drained agent": {
+    ...example([8, 4], 600, [
+      ...[quota("c", { guarantee: 2, lends: true }), notice("a")],
+      submit(10, "service0", "c", [2, 1]),
+      submit(20, "job1", "a", [2, 3], { seconds: 900 }),
+      submit(170, "service2", "b", [1, 2]),
+      submit(187, "job3", "c", [6, 3], { seconds: 60 }),
+      { at: 383, type: "drain", name: "service0", deadline: 200, lasts: 240 },
+    ]),
+    seed: 2,
+  },
   "an urgent subrole does not take the quota of a reservation that is away": example([4, 8], 500, [
     ...[quota("a", { limit: 4 }), notice("a"), priority("a/urgent")],
     submit(5, "service0", "a/x", [1, 2], { volume: true, host: "m0" }),

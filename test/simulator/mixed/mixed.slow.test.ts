@@ -33,6 +33,13 @@ test("a fleet gets its ready machine after the pause that follows a dead boot", 
   expect(judge(await play(generate(194306, THEMES.buying)))).toEqual([]);
 });
 
+test.each([
+  [300356, "a service that may preempt only after another's notice"],
+  [301207, "a hold that a service above its fair share cannot pass"],
+])("a drain's plan counts (seed %i) %s", async (seed) => {
+  expect(judge(await play(generate(seed, THEMES.planning)))).toEqual([]);
+});
+
 test("a claim without quota does not move to the room of a gang's first victim", async () => {
   expect(judge(await play(generate(196835, THEMES.buying)))).toEqual([]);
 });

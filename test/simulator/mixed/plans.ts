@@ -72,8 +72,8 @@ function* surprisesOf(history: History, action: Action, work: Work) {
   );
   const isDone = old.length > 0 && stops.length === old.length && end.lacking(work) === 0;
   const waits = says(/would stall|To make room|no room|quota limit|stopped at the drain deadline/);
-  const { reclaimAfter = 0, minRun = 0 } = says(/policy delays/) ? end.setting("policy") : {};
-  const delay = says(/preempts/) ? end.longestNotice() + Math.max(reclaimAfter, minRun) : 0;
+  const [, amount = 0, unit] = says(/delayed by up to ([\d.]+) (s|min)/) ?? [];
+  const delay = says(/preempts/) ? end.longestNotice() + amount * (unit === "min" ? 60 : 1) : 0;
   const round = ROUND_SECONDS + (work.warmUp ?? 0) + delay;
   const isDue =
     old.length > 0 && end.at > action.at + (old.length + (work.migrates ? 1 : 0)) * round;

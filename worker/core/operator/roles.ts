@@ -10,7 +10,7 @@ import type * as mesos from "../../protocol/v1/mesos.ts";
 import { type LongMessage, longMessage } from "../../protocol/wire/long-message.ts";
 import { add } from "../../resources/algebra.ts";
 import { compareText } from "../../resources/compare.ts";
-import { addQuantities, quantitiesOf } from "../../resources/quantities.ts";
+import { addQuantities, isMetered, quantitiesOf } from "../../resources/quantities.ts";
 import type { Quantities, Resource, Resources } from "../../resources/resource.ts";
 import { ANY_ROLE, isStrictlyBelow } from "../../resources/roles.ts";
 import { SPARE_NAME, shownName, shownQuantities, spareAsCpus } from "../../resources/spare.ts";
@@ -21,6 +21,7 @@ import { holdsResources } from "../facts/task.ts";
 import { teamNumbersOf } from "../share/report.ts";
 import { increment } from "../state/counters.ts";
 import type { AgentRow } from "../state/rows.ts";
+import { isSpareWork } from "../state/spare-rows.ts";
 import {
   type AllocatedResources,
   addTo,
@@ -53,7 +54,7 @@ export interface RoleOverview {
   /** Its quota; a limit may be 0. */
   readonly guarantees: Amounts;
   readonly limits: Amounts;
-  /** Its fair share, its past use, and the limit for each of its people. */
+  /** Its fair share, its past use, its spare work, and the limit for each of its people. */
   readonly sharing: Partial<rimrock.RoleStanding>;
 }
 
@@ -77,6 +78,7 @@ export function* rolesOverview(snapshot: Snapshot): Generator<undefined, readonl
     const unreserved = allocated.filter(({ reservations, revocable }) => {
       return reservations.length === 0 && !revocable;
     });
+    const yielding = subtree(sums.spare, name).filter(isMetered);
     const personLimit = known.get(name)?.personLimit;
     overview.push({
       name,
@@ -98,6 +100,7 @@ export function* rolesOverview(snapshot: Snapshot): Generator<undefined, readonl
       limits: unitsOf(known.get(name)?.quota?.limits ?? {}),
       sharing: {
         ...fairStanding(snapshot, name, total),
+        ...(yielding.length > 0 && { yielding: amountsOf(yielding) }),
         ...(personLimit && { person_limit: unitsOf(personLimit) }),
       },
     });
@@ -196,6 +199,8 @@ function subtree(byRole: AllocatedResources, role: string): Resources {
 /** Sums by role, without descendants. */
 interface RoleHoldings {
   readonly used: AllocatedResources;
+  /** The part of `used` that spare work has. */
+  readonly spare: AllocatedResources;
   readonly offered: AllocatedResources;
   /** On connected agents. */
   readonly reserved: AllocatedResources;
@@ -213,6 +218,7 @@ interface Holding {
 
 function* sumsOf(snapshot: SnapshotRows): Generator<undefined, RoleHoldings> {
   const used = new Map<string, Resources>();
+  const spare = new Map<string, Resources>();
   const offered = new Map<string, Resources>();
   const reserved = new Map<string, Resources>();
   const frameworks = new Map<string, Map<string, Holding>>();
@@ -234,6 +240,7 @@ function* sumsOf(snapshot: SnapshotRows): Generator<undefined, RoleHoldings> {
     const holding = note(task);
     if (!holdsResources(task)) return;
     addTo(used, task);
+    if (isSpareWork(task)) addTo(spare, task);
     use(holding, task.resources);
   });
   yield* inSteps(snapshot.executors, (executor) => {
@@ -251,7 +258,7 @@ function* sumsOf(snapshot: SnapshotRows): Generator<undefined, RoleHoldings> {
     if (agent.connection.state !== "CONNECTED") return;
     total = addQuantities(total, quantitiesOf(agent.total));
   });
-  return { used, offered, reserved, frameworks, total };
+  return { used, spare, offered, reserved, frameworks, total };
 }
 
 function addReserved(byRole: Map<string, Resources>, { connection, total }: AgentRow): void {

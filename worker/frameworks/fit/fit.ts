@@ -7,7 +7,7 @@ import type { ListedFleet } from "../../protocol/fleets/fleets.ts";
 import type { Amounts } from "../../protocol/records/records.ts";
 import type { WhyGroup } from "../../protocol/rimrock/operator.ts";
 import type { RunFit } from "../../protocol/runs/runs.ts";
-import { mayUse } from "../../resources/roles.ts";
+import { mayUse, topRole } from "../../resources/roles.ts";
 import { idleText, spareLoads } from "../../sdk/idle-services.ts";
 import type { Operator } from "../../sdk/operator.ts";
 import { type Capacity, capacityFor, type KnownAgent } from "../../sdk/placement/capacity.ts";
@@ -134,6 +134,28 @@ export class FitCheck {
     // Spare CPUs count toward no quota.
     const counted = totalScalars(needs.spare ? withoutCpus(needs) : needs);
     return this.quota.excess(needs.role, times(Object.fromEntries(counted), instances));
+  }
+
+  /**
+   * A message, if other teams' guarantees keep the free room that the instances need. The team
+   * grows by `growth` instances meanwhile, and the agents of `drained` have no free room.
+   */
+  shortOfHeadroom(
+    needs: Needs,
+    instances: number,
+    {
+      growth = instances,
+      drained,
+    }: { growth?: number; drained?: ReadonlySet<string | undefined> } = {},
+  ): string | undefined {
+    // Room on further machines could be enough.
+    if (!this.survey.isComplete || this.fleetRoom.fleets.length > 0) return undefined;
+    const each = Object.fromEntries(totalScalars(needs));
+    const free = [...this.#active.values()]
+      .filter(({ machine }) => !drained?.has(machine.id))
+      .reduce((sum, it) => plus(sum, minus(it.free, reservedAgainst(it, needs.role))), {});
+    const [wanted, more] = [times(each, instances), times(each, growth)];
+    return this.quota.keptFree(needs.role, { wanted, growth: more, free });
   }
 
   /** A message, if quota cannot cover all instances at once. It knows only the visible roles. */
@@ -286,6 +308,14 @@ export class FitCheck {
     return [...this.#active.values()].some((it) => matches(it.machine))
       ? `${lead} ${sentence}`
       : lead;
+  }
+
+  /** Spare work gives up its room and its quota for a service. */
+  releaseSpareWork(): void {
+    this.release(({ yielding }) => yielding);
+    for (const { name, rimrock } of this.survey.roles)
+      if (rimrock.yielding && name === topRole(name))
+        this.quota.take(name, times(rimrock.yielding, -1));
   }
 
   /** Counts more of each agent as free. */

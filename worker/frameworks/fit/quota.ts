@@ -15,6 +15,8 @@ export class Quota {
   readonly #roles: { readonly name: string; readonly limit: Amounts; left: Amounts }[];
   /** By role, the unused part of a guarantee that other roles may have borrowed. */
   readonly #lent = new Map<string, Amounts>();
+  /** By team, the unused part of its guarantee, which is negative above that. */
+  readonly #unmet = new Map<string, Amounts>();
 
   readonly #all: readonly RoleDocument[];
 
@@ -25,6 +27,7 @@ export class Quota {
         rimrock.notice_seconds !== undefined && Object.values(allocated).some((it) => it > 0),
     );
     for (const { name, quota, rimrock } of roles) {
+      this.#unmet.set(name, minus(quota.guarantee, quota.consumed));
       if (rimrock.lends && borrowers.some((it) => topRole(it.name) !== name))
         this.#lent.set(name, minus(quota.guarantee, quota.consumed));
     }
@@ -69,11 +72,7 @@ export class Quota {
   /** A message, if the guarantees of other roles leave less than `wanted` of the cluster. */
   keptBack(role: string, wanted: Amounts, total: (kind: string) => number): string | undefined {
     const own = this.#all.find(({ name }) => name === topRole(role));
-    const borrows = this.#all.some(
-      ({ name, rimrock }) =>
-        rimrock.notice_seconds !== undefined && `${role}/`.startsWith(`${name}/`),
-    );
-    const others = this.#all.filter((it) => it !== own && !(borrows && it.rimrock.lends));
+    const others = this.#keepersAgainst(role);
     for (const [kind, amount] of Object.entries(wanted)) {
       if (amount <= (own?.quota.guarantee[kind] ?? 0)) continue;
       const keepers = others.filter(({ quota }) => quota.guarantee[kind]);
@@ -91,11 +90,47 @@ export class Quota {
     return undefined;
   }
 
+  /**
+   * A message, if `wanted` fits into `free` only by taking what others' unused guarantees keep.
+   * `growth` is by how much the team's use rises meanwhile.
+   */
+  keptFree(
+    role: string,
+    { wanted, growth, free }: Record<"wanted" | "growth" | "free", Amounts>,
+  ): string | undefined {
+    const unmetOf = (team: string, kind: string) => this.#unmet.get(team)?.[kind];
+    for (const [kind, amount] of Object.entries(wanted)) {
+      const isGuaranteed = (growth[kind] ?? 0) <= (unmetOf(topRole(role), kind) ?? -1) + TOLERANCE;
+      const kept = this.#keepersAgainst(role).reduce(
+        (sum, { name }) => sum + Math.max(0, unmetOf(name, kind) ?? 0),
+        0,
+      );
+      const left = (free[kind] ?? 0) - amount + TOLERANCE;
+      if (isGuaranteed || amount === 0 || left < 0 || left >= kept) continue;
+      return (
+        `Needs ${formatResource(kind, amount)}, but the guarantees of other teams keep ` +
+        `${formatResource(kind, kept)} free. Add agents, or lower a guarantee (see: rimrock team list).`
+      );
+    }
+    return undefined;
+  }
+
+  /** The other teams, except those that lend their guarantee to a preemptible `role`. */
+  #keepersAgainst(role: string): readonly RoleDocument[] {
+    const borrows = this.#all.some(
+      ({ name, rimrock }) =>
+        rimrock.notice_seconds !== undefined && `${role}/`.startsWith(`${name}/`),
+    );
+    return this.#all.filter((it) => it.name !== topRole(role) && !(borrows && it.rimrock.lends));
+  }
+
   /** Negative amounts give back. */
   take(role: string, amounts: Amounts): void {
     for (const each of this.#above(role)) each.left = minus(each.left, amounts);
-    const lent = this.#lent.get(topRole(role));
-    if (lent) this.#lent.set(topRole(role), minus(lent, amounts));
+    for (const parts of [this.#lent, this.#unmet]) {
+      const part = parts.get(topRole(role));
+      if (part) parts.set(topRole(role), minus(part, amounts));
+    }
   }
 
   /** How many of the instances that were just taken lie within a guarantee that the role lends. */

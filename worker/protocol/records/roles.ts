@@ -20,6 +20,8 @@ export interface RoleDocument {
     readonly notice_seconds?: number;
     /** Preemptible roles may use the unused part of its guarantee. */
     readonly lends?: boolean;
+    /** The part of `consumed` that spare work has, and gives up for any other work. */
+    readonly yielding?: Amounts;
     /** Its fair share now. */
     readonly due?: Amounts;
     /** With a half-life: its average parts of the cluster, and of the GPUs. */

@@ -291,6 +291,7 @@ export interface WhatIfService {
   readonly replaces?: readonly string[];
   readonly stops_first?: boolean;
   readonly is_temporary?: boolean;
+  readonly drained?: readonly string[];
 }
 
 /** `rimrock.operator.WhatIfAnswer` */
@@ -551,6 +552,7 @@ export interface RoleStanding {
   readonly due_share?: number;
   readonly team?: TeamNumbers;
   readonly used_share?: number;
+  readonly yielding?: Readonly<Record<string, number>>;
 }
 
 /** `rimrock.operator.TeamNumbers` */

@@ -59,7 +59,7 @@ export async function drainPlan(asking: Asking<"GET /services/drain-plan">): Pro
   const { env: visit } = asking;
   const drained = new Set(required(parametersOf(asking, { agent: texts }).agent, "agent"));
   const check = await FitCheck.read(visit, "all");
-  check.release(({ yielding }) => yielding);
+  check.releaseSpareWork();
   const moves = new Map<string, Move>();
   const plan = (): DrainPlan => {
     const [state, nowMs] = [visit.state(), visit.nowMs()];
@@ -79,7 +79,9 @@ export async function drainPlan(asking: Asking<"GET /services/drain-plan">): Pro
   if (![...moves.values()].some((it) => isShort(it) || it.meetsHolds)) return withoutPreemption;
   // Those that fit take their room before any notice has passed.
   const ordered = [...moves].sort(([, a], [, b]) => Number(isShort(a)) - Number(isShort(b)));
-  const demands = new Map(ordered.map(([id, it]) => [id, withSpread(check, it)]));
+  const demands = new Map(
+    ordered.map(([id, it]) => [id, { ...withSpread(check, it), drained: [...drained] }]),
+  );
   const rooms = await forecast(visit, [...demands.values()]);
   const lackingFree = lackingIn(check, moves);
   for (const [id, move] of moves) {
@@ -271,7 +273,9 @@ function moveOf(
   const needs = author ? needsFor(author, needsOf(spec)) : needsOf(spec);
   const { sites } = check.placeWithFleets(needs, here.length, { excluded, peers });
   const stopsFirst = forbidsOverlap(spec, here.length + elsewhere.length);
-  const quota = stopsFirst ? undefined : check.quota.shortage(spec.role, amountsOf(spec, 1));
+  const quota =
+    (stopsFirst ? undefined : check.quota.shortage(spec.role, amountsOf(spec, 1))) ??
+    check.shortOfHeadroom(needs, sites.length, { growth: stopsFirst ? 0 : 1, drained });
   // Without quota, its instances leave that room to the services that follow.
   for (const { agentId } of quota ? [] : sites)
     check.allocate(agentId, amountsOf(spec, 1), spec.role);

@@ -123,7 +123,7 @@ async function checkAgents(visit: Visit<ServicesKinds>, wishes: readonly Wish[])
   try {
     for (const agents of ["first", "all"] as const) {
       const check = await FitCheck.read(visit, agents, { wantsDetails });
-      check.release(({ yielding }) => yielding);
+      check.releaseSpareWork();
       const fit = checkInOrder(visit, check, wishes);
       // An instance with volumes can only use its own agent, which may not be among the first.
       const isPinned = wishes.some(({ spec, restarts }) => restarts && needsOwnAgent(spec));
@@ -198,12 +198,16 @@ function lackOf(state: State, check: FitCheck, wish: Wish, checked: Needs): Lack
   if (wish.lenders && !staysInPlace(spec))
     return { wish, start, misfit: undefined, demand: undefined, isQuota: false };
   const surge = surgeOf(state, check, wish, needs);
+  const added = instancesOf(spec) - launched;
+  // An instance with a reservation needs no free room.
+  const isGrowing = added > 0 && !instancesOfService(state, spec.id).some((it) => it.reservation);
+  const kept = isGrowing ? check.shortOfHeadroom(needs, added) : undefined;
   // Both run, as each keeps count for the services that follow.
-  const [room, quota] = [takeRoom(state, check, wish, needs), takeQuota(state, check, wish)];
+  const room = takeRoom(state, check, wish, needs);
+  const quota = takeQuota(state, check, wish) ?? (room ? undefined : kept);
   const [why, isQuota] = [room ?? quota, quota !== undefined];
   const plain = why === undefined ? undefined : { impossible: false, why };
   const misfit = plain && !isQuota ? withPreemption(state, check, spec, plain) : plain;
-  const added = instancesOf(spec) - launched;
   const count = added + (misfit ? replaces.length : 0);
   const homeId = homeOf(state, spec)?.agentId;
   const demand = {
@@ -284,6 +288,8 @@ function misfitOf(
   const advice = preemption
     ? longNoticeText(preemption)
     : roomAdvice(survey.roles, { role: spec.role, reclaims: demand.reclaims });
+  if (misfit && lack.isQuota && !wish.lenders && start?.way.type === "STALLS")
+    return { ...misfit, why: stallText(spec, misfit.why, allowedMs) };
   if (misfit)
     return wish.restarts && !lack.isQuota ? { ...misfit, why: `${misfit.why} ${advice}` } : misfit;
   const remedy = (start?.way.type === "STALLS" && start.way.remedy) || advice;

@@ -20,6 +20,8 @@ export interface Demand {
   /** One of these stops after each new instance has started, or with `stopsFirst`, before. */
   readonly replaces?: readonly InstanceRow[];
   readonly stopsFirst?: boolean;
+  /** The agents whose drain it follows. */
+  readonly drained?: readonly string[];
   /** It leaves its room to the demands that follow. */
   readonly isBrief?: boolean;
 }
@@ -56,7 +58,7 @@ export async function forecast(
   demands: readonly Demand[],
 ): Promise<ReadonlyMap<Demand | undefined, Room>> {
   const asked = demands.slice(0, DEMANDS_MAX).flatMap((demand) => {
-    const { avoided = [], replaces = [], ...rest } = demand;
+    const { avoided = [], replaces = [], drained, ...rest } = demand;
     const pending = { ...rest, id: "plan", name: "plan", author: {}, sinceMs: 0 };
     const claim = claimOf(pending, avoided, context.state().session);
     if (claim === undefined) return [];
@@ -65,6 +67,7 @@ export async function forecast(
       replaces: replaces.flatMap(({ launch }) => launch?.tasks[0]?.id ?? []),
       stops_first: demand.stopsFirst,
       is_temporary: demand.isBrief,
+      drained,
     };
     return { demand, service };
   });

@@ -55,7 +55,7 @@ function timeLimitsText(waitMs: number): string {
 }
 
 function waitText(waitMs: number): string {
-  return waitMs > 0 ? ` The policy delays that by up to ${formatSpan(waitMs)}.` : "";
+  return waitMs > 0 ? ` That may be delayed by up to ${formatSpan(waitMs)}.` : "";
 }
 
 /** A sentence of a plan's summary, without its period. */

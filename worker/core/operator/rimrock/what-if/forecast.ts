@@ -43,7 +43,7 @@ interface Progress {
   readonly choices: Chosen[];
   /** The choices of other wishes that have freed some of its room. */
   readonly shared: Set<Chosen>;
-  /** How long the policy delays some of its preemptions. */
+  /** How long the policy or other wishes' notices delay some of its preemptions. */
   waitMs: number;
 }
 
@@ -65,6 +65,7 @@ export function forecast(
   // A client that suppresses offers has no place in the policy's order.
   const suppressedRoles = services.suppressedRoles.filter((it) => !roles.has(it));
   framework.put({ ...services, suppressedRoles });
+  for (const id of new Set(wishes.flatMap(({ drained = [] }) => drained))) deactivate(state, id);
   const all = wishes.map((wish) => ({ wish, progress: progressOf(turn, services.id, wish) }));
   const lasting = all.flatMap(({ wish, progress }) => (wish.is_temporary ? [] : progress));
   // Only a stored claim counts toward its role's fair share, and so lowers those of the others.
@@ -80,10 +81,35 @@ export function forecast(
     if (wish.is_temporary) undoFrom(state, mark);
     reached.push(progress);
   }
-  // A wish that may preempt nothing still gets what later ones leave of their victims' room.
-  if (lasting.length > 1) for (const it of lasting) advance(turn, it, lasting);
+  if (lasting.length > 1) advanceAfterNotices(turn, lasting);
   undoFrom(state, 0);
   return reached.map((it) => roomOf(state, it));
+}
+
+/** Its holds would count toward their teams' shares, and its free room toward guarantees. */
+function deactivate({ index, tables }: MasterState, id: string): void {
+  const agent = tables.agent.get(id);
+  if (agent === undefined) return;
+  for (const hold of index.holdsOfAgent(agent.id)) tables.hold.delete(keyOf.hold(hold));
+  tables.agent.put({ ...agent, service: { state: "DEACTIVATED" } });
+}
+
+/**
+ * A wish that may preempt nothing still gets what others leave of their victims' room. Or it may
+ * preempt once they are served, because their claims no longer lower its fair share.
+ */
+function advanceAfterNotices(turn: Turn, all: readonly Progress[]): void {
+  const { state } = turn;
+  const served = all.filter(({ claim, agents }) => agents.length === claim.count);
+  const noticeMs = 1_000 * Math.max(0, ...served.map((it) => roomOf(state, it).notice_seconds));
+  for (const { claim } of served) state.tables.claim.delete(keyOf.claim(claim));
+  for (const it of all.filter((other) => !served.includes(other))) {
+    const known = it.choices.length;
+    advance(turn, it, all);
+    advanceLater(turn, it, all);
+    if (it.choices.slice(known).some(({ victims }) => victims.length > 0))
+      it.waitMs = Math.max(it.waitMs, noticeMs);
+  }
 }
 
 function roomOf({ tables }: MasterState, progress: Progress): rimrock.WhatIfRoom {
@@ -140,12 +166,12 @@ function advance(turn: Turn, progress: Progress, others: readonly Progress[]): v
   const { claim: whole, agents, avoidedAgents, choices, shared } = progress;
   // A claim that may preempt goes ahead of those that only wait.
   const waiting = tables.claim.rows().filter((it) => !outranks(state, it.role, whole.role));
-  claims.passed = new Set(waiting.map(keyOf.claim).filter((key) => !isOwed(state, key)));
+  const passed = new Set(waiting.map(keyOf.claim).filter((key) => !isOwed(state, key)));
   let most = whole.count;
   while (most > 0 && agents.length < whole.count && claims.work > 0) {
     const count = Math.min(most, whole.count - agents.length);
     const size = { count, asked: { count, most: count }, avoidedAgents: [...avoidedAgents] };
-    const choice = preempt(turn, { ...whole, ...size, position: 0 });
+    const choice = preempt(turn, { ...whole, ...size, position: 0 }, passed);
     if (choice === undefined) {
       most = count >> 1;
       continue;
@@ -158,7 +184,9 @@ function advance(turn: Turn, progress: Progress, others: readonly Progress[]): v
     choices.push(choice);
     stopOld(state, progress, countIn(choice));
   }
-  if (agents.length < whole.count) tables.claim.put(whole);
+  // A claim lasts until its victims have ended.
+  const hasVictims = choices.some(({ victims }) => victims.length > 0);
+  if (agents.length < whole.count || hasVictims) tables.claim.put(whole);
   else tables.claim.delete(keyOf.claim(whole));
 }
 
@@ -171,19 +199,16 @@ function stopOld(state: MasterState, { old }: Progress, count: number): void {
 }
 
 /** An executor stands for the new instances on each agent. */
-function preempt(turn: Turn, claim: ClaimRow): Chosen | undefined {
-  const { state, nowMs } = turn;
+function preempt(turn: Turn, claim: ClaimRow, passed: Set<string>): Chosen | undefined {
+  const { state } = turn;
   const { tables } = state;
-  const { count, frameworkId, role } = claim;
+  const { frameworkId, role } = claim;
   tables.claim.put(claim);
-  // What later claims hold is room for this one.
-  state.claims.ranks = new Map(queueOf(state).map((it, at) => [keyOf.claim(it), at]));
+  const queue = queueOf(state);
   state.claims.work -= QUEUE_WORK * tables.claim.size;
+  const choice = chooseFree(turn, claim, queue) ?? chooseInQueue(turn, claim, { queue, passed });
+  if (choice === undefined) return undefined;
   const fitter = new Fitter(state, claim);
-  const open = bestOf(openingsBy(turn, claim, nowMs), count).map(({ agentId }) => agentId);
-  const choice = choose(turn, fitter, new Entitlement(state, claim), { count, known: [], open });
-  const isUsable = choice && countIn(choice) > 0 && isChoiceCovered(state, claim, choice);
-  if (!isUsable || (choice.victims.length > 0 && !canReserve(state, claim))) return undefined;
   for (const victim of choice.victims) remove(state, victim);
   for (const [agentId, instances] of choice.places) {
     const [seq, agent] = [newSeq(state), defined(tables.agent.get(agentId), "it was chosen")];
@@ -191,6 +216,35 @@ function preempt(turn: Turn, claim: ClaimRow): Chosen | undefined {
     tables.executor.put({ seq, id, frameworkId, agentId: agent.id, role, resources, info: "{}" });
   }
   return choice;
+}
+
+/** A service first gets offers of the room that no claim holds. */
+function chooseFree(turn: Turn, claim: ClaimRow, queue: readonly ClaimRow[]): Chosen | undefined {
+  const { state, nowMs } = turn;
+  const last = [...queue.filter(({ seq }) => seq !== claim.seq), claim];
+  state.claims.ranks = new Map(last.map((it, at) => [keyOf.claim(it), at]));
+  state.claims.passed = new Set();
+  const places = new Map<string, number>();
+  for (const { agentId, count } of bestOf(openingsBy(turn, claim, nowMs), claim.count))
+    places.set(agentId, (places.get(agentId) ?? 0) + count);
+  const choice = { places, victims: [] };
+  return places.size > 0 && isChoiceCovered(state, claim, choice) ? choice : undefined;
+}
+
+/** What later claims hold is room for this one, and if it may preempt, what `passed` hold. */
+function chooseInQueue(
+  turn: Turn,
+  claim: ClaimRow,
+  { queue, passed }: { readonly queue: readonly ClaimRow[]; readonly passed: Set<string> },
+): Chosen | undefined {
+  const [{ state, nowMs }, { count }] = [turn, claim];
+  state.claims.ranks = new Map(queue.map((it, at) => [keyOf.claim(it), at]));
+  const entitlement = new Entitlement(state, claim);
+  state.claims.passed = entitlement.hasTargets() ? passed : new Set();
+  const open = bestOf(openingsBy(turn, claim, nowMs), count).map(({ agentId }) => agentId);
+  const choice = choose(turn, new Fitter(state, claim), entitlement, { count, known: [], open });
+  if (!choice || countIn(choice) === 0 || !isChoiceCovered(state, claim, choice)) return undefined;
+  return choice.victims.length === 0 || canReserve(state, claim) ? choice : undefined;
 }
 
 function remove({ tables }: MasterState, { members, executors, kept }: Members): void {
