@@ -460,7 +460,7 @@ export async function mastersReasons(
   return groups.some(({ reason }) => reason === "AVAILABLE") ? [] : groups;
 }
 
-function withoutCpus(needs: Needs): Needs {
+export function withoutCpus(needs: Needs): Needs {
   const parts = needs.parts.map((it) => ({ ...it, scalars: { ...it.scalars, cpus: 0 } }));
   return { ...needs, parts };
 }

@@ -127,10 +127,15 @@ export class Quota {
   /** Negative amounts give back. */
   take(role: string, amounts: Amounts): void {
     for (const each of this.#above(role)) each.left = minus(each.left, amounts);
-    for (const parts of [this.#lent, this.#unmet]) {
-      const part = parts.get(topRole(role));
-      if (part) parts.set(topRole(role), minus(part, amounts));
-    }
+    const lent = this.#lent.get(topRole(role));
+    if (lent) this.#lent.set(topRole(role), minus(lent, amounts));
+    this.useGuarantee(role, amounts);
+  }
+
+  /** Lowers only what is kept free for the role's team. */
+  useGuarantee(role: string, amounts: Amounts): void {
+    const unmet = this.#unmet.get(topRole(role));
+    if (unmet) this.#unmet.set(topRole(role), minus(unmet, amounts));
   }
 
   /** How many of the instances that were just taken lie within a guarantee that the role lends. */

@@ -1,5 +1,6 @@
 /** Predicts what a safe drain does to each service. `maintenance.ts` carries it out. */
 
+import { serviceClaimId } from "../../../protocol/claim-limits.ts";
 import type { DrainedService, DrainPlan } from "../../../protocol/services/answers.ts";
 import { instancesOf, isResident, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import { topRole } from "../../../resources/roles.ts";
@@ -80,7 +81,10 @@ export async function drainPlan(asking: Asking<"GET /services/drain-plan">): Pro
   // Those that fit take their room before any notice has passed.
   const ordered = [...moves].sort(([, a], [, b]) => Number(isShort(a)) - Number(isShort(b)));
   const demands = new Map(
-    ordered.map(([id, it]) => [id, { ...withSpread(check, it), drained: [...drained] }]),
+    ordered.map(([id, it]) => [
+      id,
+      { ...withSpread(check, it), drained: [...drained], claimId: serviceClaimId(id) },
+    ]),
   );
   const rooms = await forecast(visit, [...demands.values()]);
   const lackingFree = lackingIn(check, moves);
@@ -279,6 +283,9 @@ function moveOf(
   // Without quota, its instances leave that room to the services that follow.
   for (const { agentId } of quota ? [] : sites)
     check.allocate(agentId, amountsOf(spec, 1), spec.role);
+  // All services move at once, so the others start while its first replacement runs beside it.
+  if (!quota && !stopsFirst && sites.length > 0)
+    check.quota.useGuarantee(spec.role, amountsOf(spec, 1));
   const avoided = [...excluded].flatMap((id) => id ?? []);
   const demand = { needs, count: here.length, reclaims: true, avoided, replaces: here, stopsFirst };
   return { demand, peers, placed: sites.length, meetsHolds: check.meetsHolds(sites), quota };

@@ -20,6 +20,8 @@ export interface Demand {
   /** One of these stops after each new instance has started, or with `stopsFirst`, before. */
   readonly replaces?: readonly InstanceRow[];
   readonly stopsFirst?: boolean;
+  /** The service's present claim, if this demand takes its place. */
+  readonly claimId?: string;
   /** The agents whose drain it follows. */
   readonly drained?: readonly string[];
   /** It leaves its room to the demands that follow. */
@@ -58,12 +60,12 @@ export async function forecast(
   demands: readonly Demand[],
 ): Promise<ReadonlyMap<Demand | undefined, Room>> {
   const asked = demands.slice(0, DEMANDS_MAX).flatMap((demand) => {
-    const { avoided = [], replaces = [], drained, ...rest } = demand;
+    const { avoided = [], replaces = [], drained, claimId = "plan", ...rest } = demand;
     const pending = { ...rest, id: "plan", name: "plan", author: {}, sinceMs: 0 };
     const claim = claimOf(pending, avoided, context.state().session);
     if (claim === undefined) return [];
     const service = {
-      claim: { ...claim, count: demand.count },
+      claim: { ...claim, id: claimId, count: demand.count },
       replaces: replaces.flatMap(({ launch }) => launch?.tasks[0]?.id ?? []),
       stops_first: demand.stopsFirst,
       is_temporary: demand.isBrief,

@@ -5,7 +5,7 @@
 
 import { instancesOf, type RunSpec, scalarsOf } from "../../../protocol/services/run-spec.ts";
 import type { Needs } from "../../../sdk/placement/needs.ts";
-import type { FitCheck } from "../../fit/fit.ts";
+import { type FitCheck, withoutCpus } from "../../fit/fit.ts";
 import { type Machine, times } from "../../fit/survey.ts";
 import { homeOf } from "../core/facts/home.ts";
 import { rollingBounds, staysInPlace } from "../core/rows/bounds.ts";
@@ -101,7 +101,8 @@ export function startOf(
   const count = canaries || (stops > 0 ? Math.max(1, quarterOf(all) - surplus) : 1);
   const excluded = excludedOf(state, check, spec, needs);
   const quota = check.quota.shortage(spec.role, times(scalarsOf(spec), count));
-  const free = quota ? undefined : check.placeWithFleets(needs, count, { excluded });
+  const kept = quota ?? check.shortOfHeadroom(needs, count);
+  const free = kept ? undefined : check.placeWithFleets(needs, count, { excluded });
   const fits = free !== undefined && !free.sentence;
   if (fits && !check.meetsHolds(free.sites)) return undefined;
   const lending = lenders?.flatMap((id) => launchedOf(state, id)) ?? old;
@@ -111,6 +112,7 @@ export function startOf(
   // An old instance whose agent has no memory to spare cannot lend, and so blocks the update.
   const borrows =
     check.fitsWithLoans(needs, count, { excluded, loans }) &&
+    !check.shortOfHeadroom(withoutCpus(needs), count) &&
     (lenders !== undefined || check.fitsEachLoan(needs, loans));
   const way: Way = borrows
     ? { type: "BORROWS" }
@@ -120,7 +122,7 @@ export function startOf(
         ? { type: "SHRINKS" }
         : {
             type: "STALLS",
-            remedy: quota ?? (check.survey.machines.some(suits) ? undefined : AGENT_ADVICE),
+            remedy: kept ?? (check.survey.machines.some(suits) ? undefined : AGENT_ADVICE),
           };
   const reclaims = way.type === "STALLS" && (makesRoom || canaries > 0 || lenders !== undefined);
   const agents = homeAgentsOf(state, spec);

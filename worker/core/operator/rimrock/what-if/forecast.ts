@@ -18,12 +18,14 @@ import { openingsBy } from "../../../claim/resize.ts";
 import { countIn } from "../../../claim/team-choice.ts";
 import { isOwed } from "../../../facts/claim.ts";
 import { noticeOf, outranks } from "../../../facts/role.ts";
+import { holdsResources } from "../../../facts/task.ts";
 import { runningOn, runsUnder } from "../../../offer/loan.ts";
+import { unitsIn } from "../../../preemption/units.ts";
 import { type AskedClaim, CLAIM_AGENTS_MAX } from "../../../request/validate.ts";
 import type { ClaimRow } from "../../../state/claim-rows.ts";
 import type { TableName, TaskRow } from "../../../state/rows.ts";
 import { type MasterState, newSeq } from "../../../state/state.ts";
-import { keyOf, taskKey } from "../../../state/tables.ts";
+import { claimKey, keyOf, taskKey } from "../../../state/tables.ts";
 import type { Turn } from "../../../state/turn.ts";
 
 /** In the allocator's steps. The wishes that it does not reach get no forecast. */
@@ -47,7 +49,10 @@ interface Progress {
   waitMs: number;
 }
 
-type Chosen = NonNullable<ReturnType<typeof choose>>;
+type Chosen = NonNullable<ReturnType<typeof choose>> & {
+  /** The victims of other claims whose room it takes. */
+  readonly stopping?: readonly Members[];
+};
 
 /** Call it in a rehearsal, which restores all but the rows. */
 export function forecast(
@@ -66,6 +71,11 @@ export function forecast(
   const suppressedRoles = services.suppressedRoles.filter((it) => !roles.has(it));
   framework.put({ ...services, suppressedRoles });
   for (const id of new Set(wishes.flatMap(({ drained = [] }) => drained))) deactivate(state, id);
+  // A service that moves stops claiming for the instances that it adds.
+  for (const key of wishes.map((it) => claimKey(services.id, it.claim.id))) {
+    for (const it of state.index.holdsOfClaim(key)) hold.delete(keyOf.hold(it));
+    if (claim.has(key)) claim.delete(key);
+  }
   const all = wishes.map((wish) => ({ wish, progress: progressOf(turn, services.id, wish) }));
   const lasting = all.flatMap(({ wish, progress }) => (wish.is_temporary ? [] : progress));
   // Only a stored claim counts toward its role's fair share, and so lowers those of the others.
@@ -114,7 +124,7 @@ function advanceAfterNotices(turn: Turn, all: readonly Progress[]): void {
 
 function roomOf({ tables }: MasterState, progress: Progress): rimrock.WhatIfRoom {
   const { agents, choices, shared, waitMs } = progress;
-  const awaited = [...choices, ...shared].flatMap(({ victims }) => victims);
+  const awaited = [...choices, ...shared].flatMap((it) => [...it.victims, ...(it.stopping ?? [])]);
   const notices = new Set(awaited.map(({ role }) => noticeOf(tables.role, role) ?? 0));
   return {
     agents,
@@ -178,8 +188,10 @@ function advance(turn: Turn, progress: Progress, others: readonly Progress[]): v
     }
     for (const [id, instances] of choice.places) agents.push(...Array(instances).fill(id));
     if (whole.perAgent !== undefined) avoidedAgents.push(...choice.places.keys());
-    const isShared = (it: Chosen): boolean =>
-      it.victims.some(({ frees }) => [...frees.keys()].some((id) => choice.places.has(id)));
+    const isShared = ({ victims, stopping, places }: Chosen): boolean =>
+      [...victims.map(({ frees }) => frees), ...(stopping ? [places] : [])].some((agentIds) =>
+        [...agentIds.keys()].some((id) => choice.places.has(id)),
+      );
     for (const it of others.flatMap((other) => other.choices).filter(isShared)) shared.add(it);
     choices.push(choice);
     stopOld(state, progress, countIn(choice));
@@ -204,12 +216,15 @@ function preempt(turn: Turn, claim: ClaimRow, passed: Set<string>): Chosen | und
   const { tables } = state;
   const { frameworkId, role } = claim;
   tables.claim.put(claim);
+  // As in `entitled.ts`, it is in the queue beside its client's earlier claims if it may preempt.
+  if (new Entitlement(state, claim).hasTargets())
+    state.claims.entitled = new Map(state.claims.entitled).set(keyOf.claim(claim), 0);
   const queue = queueOf(state);
   state.claims.work -= QUEUE_WORK * tables.claim.size;
   const choice = chooseFree(turn, claim, queue) ?? chooseInQueue(turn, claim, { queue, passed });
   if (choice === undefined) return undefined;
   const fitter = new Fitter(state, claim);
-  for (const victim of choice.victims) remove(state, victim);
+  for (const victim of [...choice.victims, ...(choice.stopping ?? [])]) remove(state, victim);
   for (const [agentId, instances] of choice.places) {
     const [seq, agent] = [newSeq(state), defined(tables.agent.get(agentId), "it was chosen")];
     const [id, resources] = [`what-if-${seq}` as ExecutorId, fitter.wantedOn(agent, instances)];
@@ -242,9 +257,25 @@ function chooseInQueue(
   const entitlement = new Entitlement(state, claim);
   state.claims.passed = entitlement.hasTargets() ? passed : new Set();
   const open = bestOf(openingsBy(turn, claim, nowMs), count).map(({ agentId }) => agentId);
-  const choice = choose(turn, new Fitter(state, claim), entitlement, { count, known: [], open });
-  if (!choice || countIn(choice) === 0 || !isChoiceCovered(state, claim, choice)) return undefined;
+  const chooseBeside = (known: readonly TaskRow[]): Chosen | undefined => {
+    const chosen = choose(turn, new Fitter(state, claim), entitlement, { count, known, open });
+    return chosen && countIn(chosen) > 0 ? chosen : undefined;
+  };
+  const choice = chooseBeside([]) ?? inVictimsRoom(state, chooseBeside);
+  if (!choice || !isChoiceCovered(state, claim, choice)) return undefined;
   return choice.victims.length === 0 || canReserve(state, claim) ? choice : undefined;
+}
+
+/** A claim may also get the room of tasks that are being stopped for later claims. */
+function inVictimsRoom(
+  state: MasterState,
+  chooseBeside: (known: readonly TaskRow[]) => Chosen | undefined,
+): Chosen | undefined {
+  const known = state.index.victims().filter(holdsResources);
+  const choice = known.length > 0 ? chooseBeside(known) : undefined;
+  if (choice === undefined) return undefined;
+  const stopping = unitsIn(known.filter(({ agentId }) => choice.places.has(agentId)));
+  return { ...choice, stopping: stopping.map((it) => membersOf(state, it)) };
 }
 
 function remove({ tables }: MasterState, { members, executors, kept }: Members): void {
