@@ -44,10 +44,14 @@ test.each([
   [302177, "the room that an earlier service of its team holds"],
   [302227, "the room of another service's victims"],
   [302884, "the part of a guarantee that a replacement uses"],
+  [302899, "the room that its team's job has collected"],
   [302529, "the room that a guarantee keeps free"],
 ])("a plan on a cluster with quotas counts (seed %i) %s", async (seed) => {
-  const features = ["guarantees", "limits", "priorities", "reclaiming", "services"];
-  expect(judge(await play(generate(seed, [...THEMES.planning, ...features])))).toEqual([]);
+  expect(judge(await play(generate(seed, THEMES.quotas)))).toEqual([]);
+});
+
+test("a gang keeps its second notice beside spare work within a guarantee", async () => {
+  expect(judge(await play(generate(302985, THEMES.quotas)))).toEqual([]);
 });
 
 test("a claim without quota does not move to the room of a gang's first victim", async () => {

@@ -9,11 +9,13 @@ import type { ClaimRow } from "../state/claim-rows.ts";
 import type { AgentRow, TaskRow } from "../state/rows.ts";
 import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
+import { keyOf } from "../state/tables.ts";
 import { borrowedBy } from "./borrowed.ts";
 
 /**
  * The spare tasks on the agent for which the claim must wait as for ordinary ones. Holds and offers
- * must not change the result, because they follow from it. `unused` is a cache for one claim.
+ * on the agent must not change the result, because they follow from it.
+ * `unused` is a cache for one claim.
  */
 export function guaranteedSpareOn(
   state: MasterState,
@@ -37,7 +39,7 @@ export function guaranteedSpareOn(
       const unusedHere = quantityOf(meteredIn(agent.total), kind) - usedBy(tasks);
       const inAll = unused.get(kind) ?? unusedBeyondGuarantees(state, claim, kind);
       unused.set(kind, inAll);
-      left += Math.max(0, inAll - unusedHere);
+      left += Math.max(0, inAll - unusedHere - freedElsewhere(state, claim, agent, kind));
       for (const task of spare.toReversed()) {
         const amount = usedBy([task]);
         if (amount > 0 && left <= 0 && !task.preemption) found.add(task);
@@ -45,6 +47,19 @@ export function guaranteedSpareOn(
       }
     }
   return found;
+}
+
+/** What a claim's first victims have freed is its own, and does not replace its other victims. */
+function freedElsewhere(
+  { index }: MasterState,
+  claim: ClaimRow,
+  { id }: AgentRow,
+  kind: string,
+): number {
+  const key = keyOf.claim(claim);
+  const holds = index.hasVictims(key) ? index.holdsOfClaim(key) : [];
+  const held = holds.flatMap(({ agentId, resources }) => (agentId === id ? [] : resources));
+  return quantityOf(meteredIn(held), kind);
 }
 
 function guaranteeAgainst(

@@ -256,24 +256,37 @@ function chooseInQueue(
   state.claims.ranks = new Map(queue.map((it, at) => [keyOf.claim(it), at]));
   const entitlement = new Entitlement(state, claim);
   state.claims.passed = entitlement.hasTargets() ? passed : new Set();
-  const open = bestOf(openingsBy(turn, claim, nowMs), count).map(({ agentId }) => agentId);
   const chooseBeside = (known: readonly TaskRow[]): Chosen | undefined => {
+    const open = bestOf(openingsBy(turn, claim, nowMs), count).map(({ agentId }) => agentId);
     const chosen = choose(turn, new Fitter(state, claim), entitlement, { count, known, open });
     return chosen && countIn(chosen) > 0 ? chosen : undefined;
   };
-  const choice = chooseBeside([]) ?? inVictimsRoom(state, chooseBeside);
+  const at = queue.findIndex(({ seq }) => seq === claim.seq);
+  const later = at < 0 ? [] : queue.slice(at + 1);
+  const choice = chooseBeside([]) ?? inVictimsRoom(state, later, chooseBeside);
   if (!choice || !isChoiceCovered(state, claim, choice)) return undefined;
   return choice.victims.length === 0 || canReserve(state, claim) ? choice : undefined;
 }
 
-/** A claim may also get the room of tasks that are being stopped for later claims. */
+/** A claim also gets what `later` claims that are preempting have collected, and wait for. */
 function inVictimsRoom(
   state: MasterState,
+  later: readonly ClaimRow[],
   chooseBeside: (known: readonly TaskRow[]) => Chosen | undefined,
 ): Chosen | undefined {
-  const known = state.index.victims().filter(holdsResources);
-  const choice = known.length > 0 ? chooseBeside(known) : undefined;
-  if (choice === undefined) return undefined;
+  const { index, tables } = state;
+  const known = index.victims().filter(holdsResources);
+  if (known.length === 0) return undefined;
+  const mark = state.changes.length;
+  for (const key of later.map(keyOf.claim).filter((it) => index.hasVictims(it)))
+    for (const hold of index.holdsOfClaim(key)) tables.hold.delete(keyOf.hold(hold));
+  const collected = chooseBeside([]);
+  if (collected) return collected;
+  const choice = chooseBeside(known);
+  if (choice === undefined) {
+    undoFrom(state, mark);
+    return undefined;
+  }
   const stopping = unitsIn(known.filter(({ agentId }) => choice.places.has(agentId)));
   return { ...choice, stopping: stopping.map((it) => membersOf(state, it)) };
 }
