@@ -62,12 +62,12 @@ are not read.
 
 All definitions are checked before anything is changed. Each replaces the stored definition of
 the same name. Services and jobs that no file mentions are left alone, with one exception:
-applying a group (a list of services under one path, such as /shop) removes the services that
-the group no longer lists. Their persistent volumes are kept.
+applying a project (a list of services under one path, such as /shop) removes the services that
+the project no longer lists. Their persistent volumes are kept.
 
 If no field shows whether a definition is a service or a job, add "kind: service" or "kind: job".
 
-A Docker Compose file, or a directory with a compose.yaml, becomes the group of its project's
+A Docker Compose file, or a directory with a compose.yaml, becomes the project of the same
 name. Compose must be installed, and merges further files into the first. The services of
 inactive profiles are left alone. See docs/guides/compose.md.
 

@@ -55,7 +55,7 @@ export const logs = defineCommand({
   description: `Prints the task's stdout to stdout and its stderr to stderr, merged in the order of their
 times. If the task's files or its machine are gone, prints the last part of the output from the
 cluster's storage bucket, if one is configured. Exits with 0 if all output was shown, 1 if not,
-and 130 after Ctrl-C. For a group, such as /shop, prints the output of all its services.
+and 130 after Ctrl-C. For a project, such as /shop, prints the output of all its services.
 
 -f follows what you name: a task until it exits, a job or a run through its retries, and a
 service through its restarts, updates and moves, one instance at a time.

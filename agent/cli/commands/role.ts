@@ -143,7 +143,7 @@ const rolePriority = defineCommand({
   summary: 'Set role priorities, which the "priority" policy uses',
   description: `Under the "priority" allocation policy, a role is offered only the resources that its
 higher-priority sibling roles decline. The default priority is 0. Under other policies,
-priorities do not affect offers; see "rimrock policy show". Under every policy, a role's pending
+priorities do not affect offers; see "rimrock policy show". Under every policy, a role's waiting
 work may preempt the tasks of a preemptible role with a lower priority.`,
   operands: { kind: "words", placeholder: "ROLE=PRIORITY..." },
   examples: ["rimrock role priority prod=10", "rimrock role priority prod=10 batch=-5"],
@@ -167,7 +167,7 @@ work may preempt the tasks of a preemptible role with a lower priority.`,
 const rolePreemptible = defineCommand({
   name: "role preemptible",
   summary: "Let more important work preempt the tasks of roles",
-  description: `Tasks of a preemptible role and its subroles are stopped when pending work needs their resources,
+  description: `Tasks of a preemptible role and its subroles are stopped when waiting work needs their resources,
 if that work is within its own role's quota guarantee, has a higher priority, or reclaims its
 role's fair share (see "rimrock policy set --help"). A guarantee protects a role from other
 top-level roles. NOTICE is how long a task has to exit before it is killed, from 0s to 24h; "off"

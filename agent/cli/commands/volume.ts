@@ -339,7 +339,7 @@ const attach = defineCommand({
   summary: "Attach a detached volume to its service",
   description: `A new instance on the volume's agent replaces a stopped or unreachable instance. The replaced
 instance's volumes are detached and keep their data; attach them again to undo the change.
-A shared volume replaces its group's volume of the same name, whose services must be stopped or
+A shared volume replaces its project's volume of the same name, whose services must be stopped or
 unreachable. Volumes that were created or detached together are attached together.`,
   flags: {
     instance: {

@@ -96,7 +96,7 @@ Rimrock installation. Running tasks keep running, and valid credentials stay val
 frameworks (schedulers) are disconnected and must register again; agents do so automatically.
 
 Uploads the images and files in FILE.blobs, and names each definition that cannot start. Runs with
-pending instances are held, because those may have run since the export.`,
+waiting instances are held, because those may have run since the export.`,
   flags: {
     "resume-runs": {
       kind: "switch",

@@ -112,8 +112,8 @@ export const deploy = defineCommand({
 JSON, or a TypeScript or JavaScript module, which is executed to get its default export.
 Marathon's format is accepted. Use - to read standard input.
 
-Each definition replaces the stored definition. Deploying a group removes the services that
-the group no longer lists. Their persistent volumes are kept, and are reattached if those
+Each definition replaces the stored definition. Deploying a project removes the services that
+the project no longer lists. Their persistent volumes are kept, and are reattached if those
 services are deployed again.
 
 ${WAIT_HELP}`,
@@ -199,7 +199,7 @@ export const stop = defineCommand({
   name: "service stop",
   summary: "Stop all instances of a service, and keep its definition and volumes",
   description: `Scales the service to 0. "rimrock service start" restores the previous instance count.
-A group, such as a Compose project, stands for all its services. Dependents stop first.`,
+A project, such as /shop, stands for all its services. Dependents stop first.`,
   flags: changeFlags,
   operands: servicesOperand,
   examples: ["rimrock service stop db --wait", "rimrock service stop /shop"],

@@ -31,7 +31,7 @@ their times, with the instance name before each line. If no instance is running,
 of the last failed task. With -f, also follows instances that start later, until Ctrl-C. With
 --since, includes the launches that have ended since then, such as those that crashed.
 
-For a group, such as a Compose project, prints the logs of all its services, including the last
+For a project, such as /shop, prints the logs of all its services, including the last
 task of each one that has exited or is stopped.`,
   flags: {
     ...logFlags,
