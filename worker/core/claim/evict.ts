@@ -172,11 +172,12 @@ export function gainsByEvicting(turn: Turn, claim: ClaimRow, agentId: AgentId): 
   if ((state.claims.starts.get(key) ?? Infinity) <= nowMs || state.index.hasVictims(key))
     return false;
   const victims = stayingUnits(state, agentId);
-  return (
-    victims.length > 0 &&
-    !keepsDeclining(turn, claim) &&
-    isCoveredByQuota(state, claim, { count: 1, victims, horizon })
-  );
+  if (victims.length === 0 || keepsDeclining(turn, claim)) return false;
+  if (isCoveredByQuota(state, claim, { count: 1, victims, horizon })) return true;
+  // The quota may be freed on another agent, which changes nothing on this one.
+  const { toMoveWithQuota } = state.claims;
+  toMoveWithQuota.set(key, new Set(toMoveWithQuota.get(key)).add(agentId));
+  return false;
 }
 
 /**

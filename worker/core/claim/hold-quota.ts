@@ -172,7 +172,7 @@ export function displacesInVain(
   return others.some((it) => !yields(it) && (isCovered(it, "NOW") || isCovered(it, "IN_ORDER")));
 }
 
-/** Repeats the moves that `displacesInVain` has put off, for the claims that have quota now. */
+/** Repeats the moves that a lack of quota has put off, for the claims that have quota now. */
 export function retryMoves(state: MasterState): void {
   const { claims, tables } = state;
   for (const [key, agentIds] of claims.toMoveWithQuota) {
