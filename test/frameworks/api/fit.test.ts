@@ -60,6 +60,17 @@ test("a plan counts what another team's guarantee keeps free", async () => {
   expect((await planOf("shop", 1)) + (await planOf("ml", 5))).not.toMatch(/misfit/);
 });
 
+test("no guarantee keeps a team from its own reservation", async () => {
+  const { cluster, start } = await openShell({
+    agents: [{ resources: "cpus:4;cpus(shop):4;mem:4096;ports:[31000-31009]" }],
+  });
+  await start("quota set ml --guarantee cpus=6 --force").end();
+  const web = app("web", { role: "shop", cpus: 4, instances: 1 });
+  const planOf = async (it) => (await cluster.request("POST", "/services?plan=true", it)).text;
+  expect(await planOf(web)).not.toMatch(/misfit/);
+  expect(await planOf({ ...web, role: "lab" })).toMatch(/keep 6 cpus free/);
+});
+
 test("a list asks the master about five sizes, and equal sizes share a question", async () => {
   const { cluster, operator, deploy } = await openShell();
   const sizes = [11, 12, 13, 14, 15, 16, 11];

@@ -151,11 +151,17 @@ export class FitCheck {
     // Room on further machines could be enough.
     if (!this.survey.isComplete || this.fleetRoom.fleets.length > 0) return undefined;
     const each = Object.fromEntries(totalScalars(needs));
-    const free = [...this.#active.values()]
-      .filter(({ machine }) => !drained?.has(machine.id))
-      .reduce((sum, it) => plus(sum, minus(it.free, reservedAgainst(it, needs.role))), {});
-    const [wanted, more] = [times(each, instances), times(each, growth)];
-    return this.quota.keptFree(needs.role, { wanted, growth: more, free });
+    let [wanted, free]: [Amounts, Amounts] = [times(each, instances), {}];
+    for (const agent of this.#active.values()) {
+      if (drained?.has(agent.machine.id)) continue;
+      free = plus(free, agent.free);
+      // Reserved room is not kept for guarantees.
+      for (const [to, idle] of Object.entries(agent.idle_reserved)) {
+        free = minus(free, idle);
+        if (mayUse(needs.role, to)) wanted = beyond(wanted, idle);
+      }
+    }
+    return this.quota.keptFree(needs.role, { wanted, growth: times(each, growth), free });
   }
 
   /** A message, if quota cannot cover all instances at once. It knows only the visible roles. */

@@ -99,9 +99,11 @@ export class Quota {
     { wanted, growth, free }: Record<"wanted" | "growth" | "free", Amounts>,
   ): string | undefined {
     const unmetOf = (team: string, kind: string) => this.#unmet.get(team)?.[kind];
+    // What is borrowed can be taken back, and need not be free.
+    const keepers = this.#keepersAgainst(role).filter(({ name }) => !this.#lent.has(name));
     for (const [kind, amount] of Object.entries(wanted)) {
       const isGuaranteed = (growth[kind] ?? 0) <= (unmetOf(topRole(role), kind) ?? -1) + TOLERANCE;
-      const kept = this.#keepersAgainst(role).reduce(
+      const kept = keepers.reduce(
         (sum, { name }) => sum + Math.max(0, unmetOf(name, kind) ?? 0),
         0,
       );

@@ -199,8 +199,11 @@ function lackOf(state: State, check: FitCheck, wish: Wish, checked: Needs): Lack
     return { wish, start, misfit: undefined, demand: undefined, isQuota: false };
   const surge = surgeOf(state, check, wish, needs);
   const added = instancesOf(spec) - launched;
-  // An instance with a reservation needs no free room.
-  const isGrowing = added > 0 && !instancesOfService(state, spec.id).some((it) => it.reservation);
+  // An instance with a reservation needs no free room, and an update may free some.
+  const isGrowing =
+    added > 0 &&
+    replaces.length === 0 &&
+    !instancesOfService(state, spec.id).some((it) => it.reservation);
   const kept = isGrowing ? check.shortOfHeadroom(needs, added) : undefined;
   // Both run, as each keeps count for the services that follow.
   const room = takeRoom(state, check, wish, needs);
@@ -364,7 +367,9 @@ function takeRoom(state: State, check: FitCheck, wish: Wish, needs: Needs): stri
   for (const instance of launched)
     check.allocate(instance.site?.agentId ?? "", amountsOf(definitionOf(state, instance).spec, -1));
   const { sites, sentence } = check.placeWithFleets(needs, instancesOf(spec), kindOf(spec));
-  for (const { agentId } of sites) check.allocate(agentId, amountsOf(spec, 1), spec.role);
+  // Only the added instances use up idle reservations, since the others follow old ones.
+  for (const [at, { agentId }] of sites.entries())
+    check.allocate(agentId, amountsOf(spec, 1), at < launched.length ? undefined : spec.role);
   if (sentence === undefined) return undefined;
   const work = { needs, instances: instancesOf(spec), ...kindOf(spec) };
   const why = check.withFleets(work, check.withUnavailable(needs, sentence));

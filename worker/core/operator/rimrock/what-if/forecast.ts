@@ -72,9 +72,12 @@ export function forecast(
   framework.put({ ...services, suppressedRoles });
   for (const id of new Set(wishes.flatMap(({ drained = [] }) => drained))) deactivate(state, id);
   // A service that moves stops claiming for the instances that it adds.
-  for (const key of wishes.map((it) => claimKey(services.id, it.claim.id))) {
+  for (const wish of wishes) {
+    const key = claimKey(services.id, wish.claim.id);
+    // The caller may not see other roles' claims.
+    if (claim.get(key)?.role !== wish.claim.role) continue;
     for (const it of state.index.holdsOfClaim(key)) hold.delete(keyOf.hold(it));
-    if (claim.has(key)) claim.delete(key);
+    claim.delete(key);
   }
   const all = wishes.map((wish) => ({ wish, progress: progressOf(turn, services.id, wish) }));
   const lasting = all.flatMap(({ wish, progress }) => (wish.is_temporary ? [] : progress));
@@ -281,12 +284,9 @@ function inVictimsRoom(
   for (const key of later.map(keyOf.claim).filter((it) => index.hasVictims(it)))
     for (const hold of index.holdsOfClaim(key)) tables.hold.delete(keyOf.hold(hold));
   const collected = chooseBeside([]);
-  if (collected) return collected;
-  const choice = chooseBeside(known);
-  if (choice === undefined) {
-    undoFrom(state, mark);
-    return undefined;
-  }
+  const choice = collected ? undefined : chooseBeside(known);
+  undoFrom(state, mark);
+  if (choice === undefined) return collected;
   const stopping = unitsIn(known.filter(({ agentId }) => choice.places.has(agentId)));
   return { ...choice, stopping: stopping.map((it) => membersOf(state, it)) };
 }

@@ -176,6 +176,7 @@ export function keptOf(state: State, replicas: Replicas): Kept | undefined {
   const running = all.filter(
     (it) => !isProtected(it) && isOccupying(it) && !mayBeRefused(it) && !sharesRoom(it),
   );
+  const staying = running.filter((it) => !replicas.displaced.has(it));
   const waiting = pending.filter(isWaiting);
   const sumOf = (instances: readonly InstanceRow[], kind: string): number =>
     instances.reduce((sum, it) => sum + (sizeOf(it.version).get(kind) ?? 0), 0);
@@ -186,7 +187,7 @@ export function keptOf(state: State, replicas: Replicas): Kept | undefined {
     const lacking = (wanted - settled.length) * each - sumOf(running, kind);
     const unmet = Math.max(lacking, sumOf(waiting, kind));
     // The room of a replaced instance would go to one that never had any, with another's quota.
-    const most = (kept.hadCount ?? Infinity) * each - sumOf(running, kind);
+    const most = (kept.hadCount ?? Infinity) * each - sumOf(staying, kind);
     const needed = isOnlyForLost ? sumOf(lost, kind) : Math.min(unmet, most);
     const amount = Math.round(needed * 1_000) / 1_000;
     return amount > 0 ? [[kind, Math.min(amount, CLAIM_AMOUNT_MAX)] as const] : [];
