@@ -316,6 +316,10 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 226158, bug: "a drain's plan counted on room that a guarantee kept free" },
     { seed: 225564, bug: "a replaced instance's room let its service grow on another's quota" },
     { seed: 225849, bug: "a plan did not say that an update stalls above its team's limit" },
+    {
+      seed: 227053,
+      bug: "a claim without quota kept moving to what a lagging person had collected",
+    },
     { seed: 218537, bug: "a right to reclaim and a colleague's holds ended each other in a loop" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [

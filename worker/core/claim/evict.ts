@@ -25,6 +25,7 @@ import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { type Members, spareUnits } from "./candidates.ts";
 import { awaitsMove } from "./contest.ts";
+import { moveWithQuota } from "./hold-quota.ts";
 import { bestOf, countOf, Fitter, without } from "./openings.ts";
 import { placeResized } from "./place.ts";
 import { updatePlan } from "./plans.ts";
@@ -175,8 +176,7 @@ export function gainsByEvicting(turn: Turn, claim: ClaimRow, agentId: AgentId): 
   if (victims.length === 0 || keepsDeclining(turn, claim)) return false;
   if (isCoveredByQuota(state, claim, { count: 1, victims, horizon })) return true;
   // The quota may be freed on another agent, which changes nothing on this one.
-  const { toMoveWithQuota } = state.claims;
-  toMoveWithQuota.set(key, new Set(toMoveWithQuota.get(key)).add(agentId));
+  moveWithQuota(state, key, agentId);
   return false;
 }
 

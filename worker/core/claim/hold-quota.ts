@@ -1,5 +1,6 @@
 /** Keeps a hold that lacks quota from blocking the holds that could start an instance. */
 
+import type { AgentId } from "../../protocol/ids.ts";
 import { add, common, contains, equals, isEmpty, subtract } from "../../resources/algebra.ts";
 import {
   addQuantities,
@@ -10,7 +11,7 @@ import {
 } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
-import { isOwed, unitOf } from "../facts/claim.ts";
+import { hasBegun, isOwed, unitOf } from "../facts/claim.ts";
 import { countedSizeOf } from "../facts/gpus.ts";
 import { noticeOf, outranks } from "../facts/role.ts";
 import { holdsResources } from "../facts/task.ts";
@@ -139,6 +140,12 @@ export function displacesInVain(
     if (instancesOf(own.filter((it) => it.readyMs !== 0 || holds.includes(it))) > free) return true;
   }
   if (!state.allocation.hasQuota()) return false;
+  const collecting = holds.find((it) => topRole(it.role) !== topRole(claim.role) && hasBegun(it));
+  // At its limit, it would end another team's collecting each time that has room for it.
+  if (collecting && !isWithinLimit(state, claim, "LATER")) {
+    moveWithQuota(state, key, collecting.agentId);
+    return true;
+  }
   // Victims exit one by one, so some room is free before their preemptor's hold is ready.
   const freeing = holds.flatMap(({ frameworkId, claimId, agentId, readyMs }) => {
     const other = claimKey(frameworkId, claimId);
@@ -153,16 +160,10 @@ export function displacesInVain(
   };
   if (isCovered(claim, "NOW")) return false;
   // A notice can last for hours, and the claim may get its quota meanwhile.
-  const { toMoveWithQuota } = state.claims;
-  if (freeing.length > 0 && holds[0])
-    toMoveWithQuota.set(key, new Set(toMoveWithQuota.get(key)).add(holds[0].agentId));
-  const isWithinLimit = (): boolean =>
-    Object.entries(leftByLimit(state, claim, [], "NOW")).every(
-      ([kind, left]) => left >= quantityOf(countedSizeOf(state, claim), kind),
-    );
+  if (freeing.length > 0 && holds[0]) moveWithQuota(state, key, holds[0].agentId);
   const yields = (it: ClaimRow): boolean =>
     wouldBePreempted(state, it, claim) &&
-    isWithinLimit() &&
+    isWithinLimit(state, claim, "NOW") &&
     holds
       .filter(({ frameworkId, claimId }) => claimKey(frameworkId, claimId) === keyOf.claim(it))
       .flatMap(({ resources }) => resources.filter(isMetered))
@@ -170,6 +171,17 @@ export function displacesInVain(
   // If the others lack quota too, only the move can bring enough of it together.
   const others = [...ready, ...freeing].flatMap((it) => state.tables.claim.get(it) ?? []);
   return others.some((it) => !yields(it) && (isCovered(it, "NOW") || isCovered(it, "IN_ORDER")));
+}
+
+function isWithinLimit(state: MasterState, claim: ClaimRow, horizon: "NOW" | "LATER"): boolean {
+  return Object.entries(leftByLimit(state, claim, [], horizon)).every(
+    ([kind, left]) => left >= quantityOf(countedSizeOf(state, claim), kind),
+  );
+}
+
+/** Puts off the claim's move to the agent until it has quota. */
+export function moveWithQuota({ claims }: MasterState, key: string, agentId: AgentId): void {
+  claims.toMoveWithQuota.set(key, new Set(claims.toMoveWithQuota.get(key)).add(agentId));
 }
 
 /** Repeats the moves that a lack of quota has put off, for the claims that have quota now. */
