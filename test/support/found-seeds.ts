@@ -320,6 +320,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 227053,
       bug: "a claim without quota kept moving to what a lagging person had collected",
     },
+    { seed: 229034, bug: "a run did not preempt behind a gang and a run without room" },
     { seed: 218537, bug: "a right to reclaim and a colleague's holds ended each other in a loop" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [

@@ -30,6 +30,17 @@ function besideGpuTeam(...work) {
 }
 
 export const EXAMPLES = {
+  "a small run preempts behind its team's gang and a larger run without room": example(
+    [3.75],
+    500,
+    [
+      ...[priority("b"), notice("a")],
+      submit(20, "job0", "a", [2, 1], { seconds: 900, usesNotice: true }),
+      ...[1, 2].map((n) => submit(100, `run${n}`, "b", [1, 2])),
+      submit(120, "gang3", "b", [2, 1]),
+      submit(140, "run4", "b", [1, 1]),
+    ],
+  ),
   "an update's plan counts the quota of its team's spare work": example([4, 4], 300, [
     quota("b", { limit: 4 }),
     submit(10, "service0", "b", [1, 1]),

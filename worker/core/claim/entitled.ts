@@ -88,12 +88,24 @@ export function stuckBefore(turn: Turn, claim: ClaimRow): ReadonlySet<string> {
     .filter((it) => (isStuck(turn, it) || startsLate(turn, it)) && !isOverdue(turn, it));
   const smallest = { ...claim, count: unitOf(claim) };
   if (earlier.length === 0 || !new Entitlement(state, smallest).hasTargets()) return new Set();
-  const level = claims.entitled.get(key);
-  raiseAbove(state, claim, earlier.map(keyOf.claim));
-  const passed = passedAmong(state, key, earlier.map(keyOf.claim));
-  if (level === undefined) claims.entitled.delete(key);
-  else claims.entitled.set(key, level);
-  return passed;
+  const keys = earlier.map(keyOf.claim);
+  return whileAbove(state, claim, keys, () => passedAmong(state, key, keys));
+}
+
+/** Asks a question as if `raiseAbove` had let the claim pass these claims. */
+export function whileAbove<T>(
+  state: MasterState,
+  claim: ClaimRow,
+  keys: Iterable<string>,
+  ask: () => T,
+): T {
+  const [{ entitled }, key] = [state.claims, keyOf.claim(claim)];
+  const level = entitled.get(key);
+  raiseAbove(state, claim, keys);
+  const answer = ask();
+  if (level === undefined) entitled.delete(key);
+  else entitled.set(key, level);
+  return answer;
 }
 
 /**

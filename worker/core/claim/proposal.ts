@@ -13,7 +13,7 @@ import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { Entitlement, spareUnits, startsLate } from "./candidates.ts";
 import { choose, countToFree } from "./choice.ts";
-import { stuckBefore } from "./entitled.ts";
+import { stuckBefore, whileAbove } from "./entitled.ts";
 import { bestOf, countOf, Fitter } from "./openings.ts";
 import { REVIEW_INTERVAL_MS } from "./plans.ts";
 import { reclaimingOf } from "./queue.ts";
@@ -41,7 +41,8 @@ export function bestProposal(
     const agents = proposal ? passedAgentsOf(state, proposal) : [];
     // Passed claims keep what they have collected, which counts as free while a contest offers it.
     isContested ||= agents.some(({ id }) => state.index.offersOfAgent(id).some((it) => it.contest));
-    const isUsable = proposal && !letsOthersIn(turn, claim, agents);
+    const isUsable =
+      proposal && !whileAbove(state, claim, passed, () => letsOthersIn(turn, claim, agents));
     state.claims.passed = new Set();
     return isUsable ? { proposal, passed } : undefined;
   };
