@@ -321,6 +321,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       bug: "a claim without quota kept moving to what a lagging person had collected",
     },
     { seed: 229034, bug: "a run did not preempt behind a gang and a run without room" },
+    { seed: 232552, bug: "no loan was offered after a restart of the master" },
     { seed: 218537, bug: "a right to reclaim and a colleague's holds ended each other in a loop" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [

@@ -52,7 +52,10 @@ export function noteBorrower({ claims, tables }: MasterState, key: string): void
   else for (const set of [claims.borrowing, claims.toDeliverKept]) set.add(key);
 }
 
-/** Has the borrowers look again if the Change may have freed memory, quota or an agent's ports. */
+/**
+ * Has the borrowers look again if the Change may have freed memory, quota or an agent's ports, or
+ * connected their framework.
+ */
 export function wakeBorrowers(
   { claims }: MasterState,
   { table, key, before, after }: Change,
@@ -60,7 +63,7 @@ export function wakeBorrowers(
   if (table === "plan" && claims.borrowing.has(key)) claims.toDeliverKept.add(key);
   // The table name determines the row type.
   const isEnd = !after && (table === "offer" ? !isOrdinary(before as OfferRow) : table === "task");
-  if (isEnd || table === "role" || table === "keep" || table === "agent")
+  if (isEnd || ["role", "keep", "agent", "framework"].includes(table))
     for (const each of claims.borrowing) claims.toDeliverKept.add(each);
 }
 
