@@ -132,7 +132,14 @@ const RIGHTS: Record<string, Right> = {
   guarantee(now, work, [victim], earlier = 0) {
     const team = teamOf(work);
     const { guarantee = 0 } = now.setting("quota", team);
-    const isWithin = now.useOf(team) + (earlier + unitOf(work)) * work.cpus <= guarantee;
+    // A service's part of the guarantee is kept for its replacement.
+    const isLost = ({ machine, state }) =>
+      state === "lost" && now.all("death").some((it) => it.machine === machine);
+    const kept = sum(
+      now.waiting.filter((it) => isService(it) && it !== work && teamOf(it) === team),
+      (it) => it.cpus * Math.min(now.lacking(it), now.started(it).filter(isLost).length),
+    );
+    const isWithin = now.useOf(team) + kept + (earlier + unitOf(work)) * work.cpus <= guarantee;
     return isWithin && now.notice(victim) && teamOf(victim) !== team && !work.gpus && !work.shares;
   },
   reclaiming: (now, work, victims) =>
