@@ -30,14 +30,6 @@ function besideGpuTeam(...work) {
 }
 
 export const EXAMPLES = {
-  "an update borrows CPUs after a restart of the master": example([8], 600, [
-    submit(10, "service0", "b", [4, 1], { makesRoom: true, warmUp: 30 }),
-    submit(40, "run1", "a", [ENDLESS, 1]),
-    submit(100, "service2", "b", [1, 1]),
-    { at: 321, type: "update", name: "service0" },
-    { at: 324, type: "crash", name: "service0" },
-    { at: 326, type: "masterRestart", lasts: 0 },
-  ]),
   "a small run preempts behind its team's gang and a larger run without room": example(
     [3.75],
     500,

@@ -1,13 +1,16 @@
 /** Predicts what a safe drain does to each service. `maintenance.ts` carries it out. */
 
 import { serviceClaimId } from "../../../protocol/claim-limits.ts";
+import type { Amounts } from "../../../protocol/records/records.ts";
 import type { DrainedService, DrainPlan } from "../../../protocol/services/answers.ts";
 import { instancesOf, isResident, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import { topRole } from "../../../resources/roles.ts";
+import { totalScalars } from "../../../sdk/placement/needs.ts";
 import type { Site } from "../../../sdk/placement/site.ts";
 import { formatCount, formatNumber } from "../../../std/readable.ts";
 import { needsFor } from "../../core/tenants.ts";
 import { FitCheck } from "../../fit/fit.ts";
+import { times } from "../../fit/survey.ts";
 import { parametersOf, required } from "../../route.ts";
 import { wasLastSeenBusy } from "../core/autoscaling/pool-readings.ts";
 import { homeText } from "../core/facts/home.ts";
@@ -36,6 +39,8 @@ interface Planning {
 }
 
 interface Move {
+  /** Where its instances would start on free room. */
+  readonly agentIds: readonly string[];
   readonly demand: Demand;
   readonly peers: readonly Site[];
   /** How many of the instances the other agents can take. */
@@ -76,8 +81,9 @@ export async function drainPlan(asking: Asking<"GET /services/drain-plan">): Pro
       .sort((a, b) => (a.id < b.id ? -1 : 1));
     return { services: services.map((it) => withForecast(it, moves.get(it.id))) };
   };
-  const withoutPreemption = plan();
-  if (![...moves.values()].some((it) => isShort(it) || it.meetsHolds)) return withoutPreemption;
+  plan();
+  for (const [id, move] of crowdedOut(check, moves)) moves.set(id, { ...move, hasRival: true });
+  if (![...moves.values()].some((it) => isShort(it) || it.meetsHolds)) return plan();
   // Those that fit take their room before any notice has passed.
   const ordered = [...moves].sort(([, a], [, b]) => Number(isShort(a)) - Number(isShort(b)));
   const demands = new Map(
@@ -97,9 +103,32 @@ export async function drainPlan(asking: Asking<"GET /services/drain-plan">): Pro
   const lacking = lackingIn(check, moves);
   for (const [id, move] of moves) {
     const rivals = move.preemption?.isShared === false ? lacking : [...lacking, ...lackingFree];
-    moves.set(id, { ...move, hasRival: rivals.some((other) => other !== id) });
+    moves.set(id, { ...move, hasRival: move.hasRival || rivals.some((other) => other !== id) });
   }
   return plan();
+}
+
+/** The services that would lack room if smaller instances got offers first, and spread out. */
+function crowdedOut(check: FitCheck, moves: ReadonlyMap<string, Move>): readonly [string, Move][] {
+  const fitting = [...moves].filter(([, it]) => !isShort(it));
+  const sizeOf = ({ demand }: Move): Amounts => Object.fromEntries(totalScalars(demand.needs));
+  for (const [, it] of fitting)
+    for (const agentId of it.agentIds) check.allocate(agentId, times(sizeOf(it), -1));
+  const bySize = (kind: string, a: Move, b: Move) =>
+    (sizeOf(a)[kind] ?? 0) - (sizeOf(b)[kind] ?? 0);
+  fitting.sort(([, a], [, b]) => bySize("cpus", a, b) || bySize("mem", a, b));
+  const lacking: [string, Move][] = [];
+  const taken: Site[] = [];
+  for (const [id, move] of fitting) {
+    const { needs, count, avoided } = move.demand;
+    // Offers come in any order, so it may avoid the others' agents as it avoids its own.
+    const peers = needs.constraints?.length ? move.peers : [...move.peers, ...taken];
+    const { sites } = check.placeWithFleets(needs, count, { excluded: new Set(avoided), peers });
+    taken.push(...sites);
+    for (const { agentId } of sites) check.allocate(agentId, sizeOf(move));
+    if (sites.length < count) lacking.push([id, move]);
+  }
+  return lacking;
 }
 
 function shareOf({ survey }: FitCheck, { definition }: Replicas): number {
@@ -288,5 +317,13 @@ function moveOf(
     check.quota.useGuarantee(spec.role, amountsOf(spec, 1));
   const avoided = [...excluded].flatMap((id) => id ?? []);
   const demand = { needs, count: here.length, reclaims: true, avoided, replaces: here, stopsFirst };
-  return { demand, peers, placed: sites.length, meetsHolds: check.meetsHolds(sites), quota };
+  const agentIds = sites.map(({ agentId }) => agentId);
+  return {
+    demand,
+    peers,
+    agentIds,
+    placed: sites.length,
+    meetsHolds: check.meetsHolds(sites),
+    quota,
+  };
 }
