@@ -324,6 +324,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 232552, bug: "no loan was offered after a restart of the master" },
     { seed: 234210, bug: "a drain's plan counted on room that smaller services split up" },
     { seed: 232647, bug: "the judge gave away the guarantee that is kept for a replacement" },
+    { seed: 236042, bug: "a service grew above its limit in the room of a replaced instance" },
     { seed: 218537, bug: "a right to reclaim and a colleague's holds ended each other in a loop" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [

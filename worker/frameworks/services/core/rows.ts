@@ -20,7 +20,7 @@ import type { Row } from "../../../std/table.ts";
 import type { Author } from "../../core/contract.ts";
 import type { Owned } from "../../core/rights.ts";
 import type { InstanceFailures, Problem, Relapses } from "./rows/problems.ts";
-import type { Kept, RoomSearch } from "./rows/room.ts";
+import type { Kept, Returned, RoomSearch } from "./rows/room.ts";
 import type { RenameHistory, VolumeSize } from "./rows/volumes.ts";
 
 /** When a change was accepted, as `2026-01-31T10:11:12.345Z`. No two changes share a version. */
@@ -126,8 +126,7 @@ export interface TargetRow extends Row {
   readonly kept?: Kept;
   /** The instance count before an agent's loss, a drain or a move; the limit for reclaiming. */
   readonly hadCount?: number;
-  /** `hadCount` before an agent returned, perhaps with instances that were replaced. */
-  readonly returned?: { readonly hadCount: number; readonly untilMs: number };
+  readonly returned?: Returned;
   /** For a one-off task: until when it waits, because tasks are being preempted for it. */
   readonly preemptsUntilMs?: number;
   /** Since when it has had instances left to launch. */

@@ -34,8 +34,8 @@ import type { Turn } from "../turn.ts";
 
 /** After a backoff, a deadline or a pause, the next launch needs this long at most. */
 const MARGIN_MS = 60_000;
-/** Within this time, an agent that has returned reports what has ended in its absence. */
-const REPORT_MS = 5_000;
+/** Within this time, a returned agent's instances end if they were replaced or have crashed. */
+const RETURN_MS = 60_000;
 /** Well within the share of one built-in framework. */
 const KEEPS_MAX = 5_000;
 
@@ -50,9 +50,10 @@ export function noteEnd(turn: Turn, status: mesos.TaskStatus): void {
   const instance = state.instances.get(instanceId);
   if (target === undefined || agent_id === undefined || rimrock_preempted_by) return;
   if (!hasEnded) {
-    const [hadCount, untilMs] = [target.hadCount, turn.nowMs + REPORT_MS];
-    if (hadCount && !isReporting(target, turn.nowMs))
-      state.targets.put({ ...target, returned: { hadCount, untilMs } });
+    const { hadCount = target.hadCount, agentIds = [] } = returnOf(target, turn.nowMs) ?? {};
+    if (!hadCount || agentIds.includes(agent_id.value)) return;
+    const returned = { hadCount, agentIds: [...agentIds, agent_id.value], atMs: turn.nowMs };
+    state.targets.put({ ...target, returned });
     return;
   }
   const { spec } = definitionAt(state, serviceId, instance?.version ?? target.version);
@@ -65,7 +66,8 @@ export function noteEnd(turn: Turn, status: mesos.TaskStatus): void {
   const isDrained =
     status.reason === "REASON_AGENT_DRAINING" || state.index.closuresOfAgent.has(agent_id.value);
   const isPaused = instance && pausedUntilMs(state, instance) > turn.nowMs;
-  if (spec.rimrock.step) return;
+  // A forgotten instance has been replaced, unless its room is still being kept.
+  if (spec.rimrock.step || (instance === undefined && target.kept === undefined)) return;
   if ((isLost || isDrained || isPaused) && target.hadCount === undefined) {
     const lostAgentId = isLost && target.rollout?.action === "RESTART" ? agent_id.value : undefined;
     const all = instancesOfService(state, serviceId);
@@ -79,9 +81,8 @@ export function noteEnd(turn: Turn, status: mesos.TaskStatus): void {
   keepFrom(turn, serviceId, { role: spec.role, agentId: agent_id.value }, forMs);
 }
 
-/** Whether a returned agent may yet report that an instance which it seems to run has ended. */
-function isReporting({ returned }: TargetRow, nowMs: number): boolean {
-  return returned !== undefined && nowMs < returned.untilMs;
+function returnOf({ returned }: TargetRow, nowMs: number): TargetRow["returned"] {
+  return returned && nowMs < returned.atMs + RETURN_MS ? returned : undefined;
 }
 
 export function withUnprotected(
@@ -132,8 +133,9 @@ function keepFrom(
   dirty.add(id);
   if (target === undefined) return;
   // With earlier ends, the service may have had room for more instances than it has launched.
-  const known = isReporting(target, nowMs) ? target.returned : (target.kept ?? target);
-  const hadCount = state.index.everyAgent.has(id) ? undefined : known?.hadCount;
+  const returned = returnOf(target, nowMs);
+  const known = returned?.agentIds.includes(where.agentId) ? returned : (target.kept ?? target);
+  const hadCount = state.index.everyAgent.has(id) ? undefined : known.hadCount;
   const kept = { endedMs: nowMs, untilMs: nowMs + forMs, ...where, ...(hadCount && { hadCount }) };
   state.targets.put({ ...target, kept });
 }

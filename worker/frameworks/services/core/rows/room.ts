@@ -13,6 +13,14 @@ export interface Kept {
   readonly resources?: Readonly<Record<string, number>> | undefined;
 }
 
+/** Lost agents have returned, perhaps with instances that were replaced. Those leave no room. */
+export interface Returned {
+  readonly agentIds: readonly string[];
+  readonly atMs: number;
+  /** The target's `hadCount` before that. */
+  readonly hadCount: number;
+}
+
 /** A rollout lacks room (`instances/stalls.ts`). */
 export type Stall =
   /** `isDown`: no instance has served since then. */
