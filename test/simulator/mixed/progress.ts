@@ -96,7 +96,7 @@ export function* judgeServices(moments: Moments) {
     const since = Math.min(at, ...cuts.map((it) => it.at));
     for (const work of after.works.filter((it) => isService(it) && !isCrashing(it))) {
       if (work.kind === "daemon" || (after.notice(work) && !work.volume)) continue;
-      // A returned agent has put the team's services alone above its limit, and then an instance ends.
+      // A returned agent has put the team's services above its limit, and then an instance ends.
       const endsOver = ({ end }: Placed): boolean => {
         const then = new Moment(history, end - 0.001);
         return then.allowance(work, then.occupying.filter(isService)) < 0;

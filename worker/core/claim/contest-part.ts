@@ -46,7 +46,7 @@ export function partFor(
   const fits = (count: number): boolean => containsQuantities(all, scaleQuantities(size, count));
   if (!fits(2)) return room;
   const [order, recent] = [orderFor(state, claim), recentShifts(state)];
-  // A team reaches the claim's share as a whole, so the first winner would leave its teammates none.
+  // A team reaches the claim's share as a whole, so its first winner would leave the others none.
   const isWaitingTeammate = (it: ClaimRow): boolean =>
     areRelated(it, client) &&
     !areRelated(claim, client) &&

@@ -19,7 +19,8 @@ import type { Needs } from "../../sdk/placement/needs.ts";
 import { failuresOf, type Verdict } from "../../sdk/placement/reasons.ts";
 import { withFirstLine } from "../../std/first-line.ts";
 import { formatAmounts } from "../../std/readable.ts";
-import { type FitContext, fitOf, gangFitOf, mastersReasons } from "./fit.ts";
+import type { FitContext } from "./check.ts";
+import { fitOf, gangFitOf, mastersReasons } from "./fit.ts";
 import { decidingLine, failuresLine, type Line, mastersLine, type Reason } from "./lines.ts";
 import { askWhy, keptOn, plus } from "./survey.ts";
 

@@ -4,7 +4,7 @@ import type { Job } from "../../../protocol/jobs/job.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import { needsFor, nextAuthor } from "../../core/tenants.ts";
-import { FitCheck } from "../../fit/fit.ts";
+import { FitCheck } from "../../fit/check.ts";
 import { findJob } from "../core/selectors.ts";
 import { needsOf } from "../model/launch.ts";
 import type { JobsVisit } from "./asking.ts";

@@ -9,7 +9,7 @@ import { totalScalars } from "../../../sdk/placement/needs.ts";
 import type { Site } from "../../../sdk/placement/site.ts";
 import { formatCount, formatNumber } from "../../../std/readable.ts";
 import { needsFor } from "../../core/tenants.ts";
-import { FitCheck } from "../../fit/fit.ts";
+import { FitCheck } from "../../fit/check.ts";
 import { times } from "../../fit/survey.ts";
 import { parametersOf, required } from "../../route.ts";
 import { wasLastSeenBusy } from "../core/autoscaling/pool-readings.ts";

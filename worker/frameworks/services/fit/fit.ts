@@ -19,7 +19,7 @@ import { SchedulerError } from "../../../sdk/error.ts";
 import type { Needs } from "../../../sdk/placement/needs.ts";
 import type { Visit } from "../../built-in.ts";
 import { needsFor, nextAuthor } from "../../core/tenants.ts";
-import { FitCheck } from "../../fit/fit.ts";
+import { FitCheck } from "../../fit/check.ts";
 import { KnownSecrets } from "../../fit/secrets.ts";
 import { keptOn, times } from "../../fit/survey.ts";
 import { allowedMsOf } from "../core/deploying/allowed-time.ts";

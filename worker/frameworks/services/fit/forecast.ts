@@ -3,7 +3,7 @@
 import { SchedulerError } from "../../../sdk/error.ts";
 import type { Needs } from "../../../sdk/placement/needs.ts";
 import { claimOf } from "../../core/pending.ts";
-import type { FitContext } from "../../fit/fit.ts";
+import type { FitContext } from "../../fit/check.ts";
 import type { InstanceRow } from "../core/rows.ts";
 
 /** What one simulation takes. Further demands get no forecast. */

@@ -10,7 +10,7 @@ import {
 import { mayUse } from "../../../resources/roles.ts";
 import { resourceNoun } from "../../../sdk/placement/failure-text.ts";
 import { formatAmount } from "../../../std/readable.ts";
-import type { FitCheck } from "../../fit/fit.ts";
+import type { FitCheck } from "../../fit/check.ts";
 import { freeOn, type Machine, minus, plus, reservedAgainst } from "../../fit/survey.ts";
 import { definitionOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";

@@ -5,7 +5,7 @@
 
 import { instancesOf, type RunSpec, scalarsOf } from "../../../protocol/services/run-spec.ts";
 import type { Needs } from "../../../sdk/placement/needs.ts";
-import { type FitCheck, withoutCpus } from "../../fit/fit.ts";
+import { type FitCheck, withoutCpus } from "../../fit/check.ts";
 import { type Machine, times } from "../../fit/survey.ts";
 import { homeOf } from "../core/facts/home.ts";
 import { rollingBounds, staysInPlace } from "../core/rows/bounds.ts";

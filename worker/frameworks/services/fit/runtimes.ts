@@ -3,7 +3,7 @@
 import { INSTALL_RUNTIME } from "../../../protocol/agents/abilities.ts";
 import { isPod, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import type { Needs } from "../../../sdk/placement/needs.ts";
-import type { FitCheck } from "../../fit/fit.ts";
+import type { FitCheck } from "../../fit/check.ts";
 
 const AGENTS_NAMED = 5;
 

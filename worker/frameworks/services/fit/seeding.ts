@@ -3,7 +3,7 @@
 import { splitFetch } from "../../../protocol/files/task-files.ts";
 import { isPod, type RunSpec, sharedVolumesOf } from "../../../protocol/services/run-spec.ts";
 import { decodeBase64 } from "../../../protocol/wire/base64.ts";
-import type { FitCheck } from "../../fit/fit.ts";
+import type { FitCheck } from "../../fit/check.ts";
 import { findShared } from "../core/facts/shared-volumes.ts";
 import type { State } from "../core/state.ts";
 
