@@ -111,6 +111,8 @@ export async function drainPlan(asking: Asking<"GET /services/drain-plan">): Pro
 /** The services that would lack room if smaller instances got offers first, and spread out. */
 function crowdedOut(check: FitCheck, moves: ReadonlyMap<string, Move>): readonly [string, Move][] {
   const fitting = [...moves].filter(([, it]) => !isShort(it));
+  // A fleet can start a machine for the larger instance.
+  if (fitting.length < 2 || check.fleetRoom.fleets.length > 0) return [];
   const sizeOf = ({ demand }: Move): Amounts => Object.fromEntries(totalScalars(demand.needs));
   for (const [, it] of fitting)
     for (const agentId of it.agentIds) check.allocate(agentId, times(sizeOf(it), -1));

@@ -66,8 +66,8 @@ export function noteEnd(turn: Turn, status: mesos.TaskStatus): void {
   const isDrained =
     status.reason === "REASON_AGENT_DRAINING" || state.index.closuresOfAgent.has(agent_id.value);
   const isPaused = instance && pausedUntilMs(state, instance) > turn.nowMs;
-  // A forgotten instance has been replaced, unless its room is still being kept.
-  if (spec.rimrock.step || (instance === undefined && target.kept === undefined)) return;
+  const isReplaced = !instance && !target.kept && target.hadCount === undefined;
+  if (spec.rimrock.step || isReplaced) return;
   if ((isLost || isDrained || isPaused) && target.hadCount === undefined) {
     const lostAgentId = isLost && target.rollout?.action === "RESTART" ? agent_id.value : undefined;
     const all = instancesOfService(state, serviceId);
@@ -83,6 +83,19 @@ export function noteEnd(turn: Turn, status: mesos.TaskStatus): void {
 
 function returnOf({ returned }: TargetRow, nowMs: number): TargetRow["returned"] {
   return returned && nowMs < returned.atMs + RETURN_MS ? returned : undefined;
+}
+
+/** For an agent that has just returned: the count before that, and the instances added since. */
+function countAfterReturn(
+  { state, nowMs }: Turn,
+  target: TargetRow,
+  agentId: string,
+): number | undefined {
+  const returned = returnOf(target, nowMs);
+  if (!returned?.agentIds.includes(agentId)) return undefined;
+  const isAdded = ({ incarnation, launch }: InstanceRow): boolean =>
+    incarnation === 1 && (launch?.stagedMs ?? 0) > returned.atMs;
+  return returned.hadCount + instancesOfService(state, target.id).filter(isAdded).length;
 }
 
 export function withUnprotected(
@@ -133,9 +146,8 @@ function keepFrom(
   dirty.add(id);
   if (target === undefined) return;
   // With earlier ends, the service may have had room for more instances than it has launched.
-  const returned = returnOf(target, nowMs);
-  const known = returned?.agentIds.includes(where.agentId) ? returned : (target.kept ?? target);
-  const hadCount = state.index.everyAgent.has(id) ? undefined : known.hadCount;
+  const known = countAfterReturn(turn, target, where.agentId) ?? (target.kept ?? target).hadCount;
+  const hadCount = state.index.everyAgent.has(id) ? undefined : known;
   const kept = { endedMs: nowMs, untilMs: nowMs + forMs, ...where, ...(hadCount && { hadCount }) };
   state.targets.put({ ...target, kept });
 }
