@@ -325,6 +325,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 234210, bug: "a drain's plan counted on room that smaller services split up" },
     { seed: 232647, bug: "the judge gave away the guarantee that is kept for a replacement" },
     { seed: 236042, bug: "a service grew above its limit in the room of a replaced instance" },
+    { seed: 237065, bug: "an update gave the room of a replaced instance to a further one" },
     { seed: 218537, bug: "a right to reclaim and a colleague's holds ended each other in a loop" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [

@@ -52,7 +52,8 @@ export function noteEnd(turn: Turn, status: mesos.TaskStatus): void {
   if (!hasEnded) {
     const { hadCount = target.hadCount, agentIds = [] } = returnOf(target, turn.nowMs) ?? {};
     if (!hadCount || agentIds.includes(agent_id.value)) return;
-    const returned = { hadCount, agentIds: [...agentIds, agent_id.value], atMs: turn.nowMs };
+    const counts = { hadCount, launched: launchedCount(instancesOfService(state, serviceId)) };
+    const returned = { ...counts, agentIds: [...agentIds, agent_id.value], atMs: turn.nowMs };
     state.targets.put({ ...target, returned });
     return;
   }
@@ -93,9 +94,8 @@ function countAfterReturn(
 ): number | undefined {
   const returned = returnOf(target, nowMs);
   if (!returned?.agentIds.includes(agentId)) return undefined;
-  const isAdded = ({ incarnation, launch }: InstanceRow): boolean =>
-    incarnation === 1 && (launch?.stagedMs ?? 0) > returned.atMs;
-  return returned.hadCount + instancesOfService(state, target.id).filter(isAdded).length;
+  const added = launchedCount(instancesOfService(state, target.id)) - returned.launched;
+  return returned.hadCount + Math.max(0, added);
 }
 
 export function withUnprotected(

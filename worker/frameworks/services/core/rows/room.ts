@@ -19,6 +19,8 @@ export interface Returned {
   readonly atMs: number;
   /** The target's `hadCount` before that. */
   readonly hadCount: number;
+  /** How many instances it had then, with those that were replaced. */
+  readonly launched: number;
 }
 
 /** A rollout lacks room (`instances/stalls.ts`). */
