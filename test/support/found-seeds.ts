@@ -358,4 +358,20 @@ export interface OpenSeed extends FoundSeed {
 }
 
 /** Seeds whose bugs are not fixed yet. Their tests fail once they pass, or fail differently. */
-export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {};
+export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {
+  "test/simulator/mixed/mixed.slow.test.ts": [
+    {
+      seed: 239282,
+      bug: "a fleet stops a machine under a service's instances",
+      failures: [
+        "STOPPED: service15 was stopped on gpu at 1385.001 s, but is not preemptible",
+        "PROVIDER: cloud-b7e5d2ec-7c is stopped under task service14.instance-5592fbb8-6514-477c-ba39-db8e76dd9dd0._app.1",
+      ],
+    },
+    {
+      seed: 239370,
+      bug: "a person's large task finds no room behind the holds of two large services",
+      failures: ["UNFAIR: the person of run3 has 0.0 CPUs, and that of run2 9.0"],
+    },
+  ],
+};
