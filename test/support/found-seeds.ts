@@ -362,7 +362,7 @@ export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {
   "test/simulator/mixed/mixed.slow.test.ts": [
     {
       seed: 239282,
-      bug: "a fleet stops a machine under a service's instances",
+      bug: "a machine counts as listed during its slow start, and as lost after a brief cut",
       failures: [
         "STOPPED: service15 was stopped on gpu at 1385.001 s, but is not preemptible",
         "PROVIDER: cloud-b7e5d2ec-7c is stopped under task service14.instance-5592fbb8-6514-477c-ba39-db8e76dd9dd0._app.1",
