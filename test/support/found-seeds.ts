@@ -58,6 +58,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 301, bug: "local data beside a tracked placeholder restarted a service" },
   ],
   "test/simulator/data/data.slow.test.ts": [
+    { seed: 84432455, bug: "status omitted a recent deployment that needs an operator" },
     { seed: 8, bug: "a restore did not warn of a machine that became unreachable meanwhile" },
     { seed: 57, bug: "after an import, a launch reused the ID of a task on another agent" },
     { seed: 120, bug: "an orphaned task kept its own instance from starting" },

@@ -52,7 +52,9 @@ export async function surveyServices(
   const slow = deploying.services.filter(
     ({ version }) => nowMs - Date.parse(version) > SLOW_DEPLOYMENT_MS,
   );
-  const named = new Set([...troubled.services, ...slow].map(({ id }) => id));
+  // Such a deployment will not end by itself, however recent it is.
+  const stuck = deploying.services.filter((it) => it.needs_operator && !slow.includes(it));
+  const named = new Set([...troubled.services, ...stuck, ...slow].map(({ id }) => id));
   const faulty = [...tasksBy(tasks, serviceOf)]
     .filter(([id, own]) => !named.has(id) && (own.length > 1 || own.some(isRunning)))
     .sort(([, a], [, b]) => b.length - a.length)
@@ -67,6 +69,7 @@ export async function surveyServices(
   const found = new Map([
     ...troubled.services
       .toSorted((a, b) => rank(a) - rank(b))
+      .concat(stuck)
       .map((service): Entry => [service.id, concernOf(service, problems)]),
     ...slow.map((service): Entry => {
       const { severity, outage, why, about } = concernOf(service, problems);
