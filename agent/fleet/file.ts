@@ -54,7 +54,7 @@ function readFleet(entry: unknown, at: number): Result<Fleet, string> {
     commands[name] = script;
     fields.delete(name);
   }
-  const reported = ["listed", "failed"].find((field) => fields.has(field));
+  const reported = ["listed", "assumed", "failed"].find((field) => fields.has(field));
   if (reported) return err(`${subject} has the unknown field '${reported}'.`);
   const rates = takeRates(fields);
   if (!rates.ok) return err(`${subject} ${rates.error}.`);

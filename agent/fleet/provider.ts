@@ -12,6 +12,7 @@
 import { readFleetReports } from "../../worker/protocol/fleets/fleet-spec.ts";
 import {
   FLEET_DEFAULTS,
+  type FleetOrders,
   type FleetReport,
   type StartOrder,
 } from "../../worker/protocol/fleets/fleets.ts";
@@ -60,6 +61,7 @@ export class Provider {
   readonly #pauses = new Map<Verb, () => void>();
   #listing: { readonly names: ReadonlySet<string>; readonly endedMs: number } | undefined;
   #listings = 0;
+  #sendsAssumed = false;
   #isClosed = false;
 
   constructor(fleet: Fleet, around: Surroundings) {
@@ -87,13 +89,16 @@ export class Provider {
     const listing = this.#listing;
     if (!listing || Math.abs(this.#around.clock.now() - listing.endedMs) > LISTING_LIFE_MS)
       return report;
-    const listed = new Set(listing.names);
-    for (const [name, { isListed }] of this.#unsettled) if (isListed) listed.add(name);
-    return { ...report, listed: [...listed] };
+    const assumed = [...this.#unsettled]
+      .filter(([name, { isListed }]) => isListed && !listing.names.has(name))
+      .map(([name]) => name);
+    const listed = [...listing.names, ...assumed];
+    return { ...report, listed, ...(this.#sendsAssumed && assumed.length > 0 && { assumed }) };
   }
 
   /** Takes the master's response to `report`. */
-  obey({ name, failed = [] }: FleetReport, orders: Record<Verb, readonly StartOrder[]>): void {
+  obey({ name, failed = [] }: FleetReport, orders: FleetOrders): void {
+    this.#sendsAssumed = orders.readsAssumed === true;
     for (const machine of failed) this.#failed.delete(machine);
     for (const verb of ["stop", "start"] as const)
       for (const order of orders[verb]) if (order.fleet === name) this.#enqueue(verb, order);

@@ -229,17 +229,35 @@ test("a machine whose start and stop fail keeps its place until a lagging list h
   expect(site.starts()).toBe(1);
 });
 
-test("a machine that is cut off before a lagging list has shown it keeps its task", async () => {
-  const site = await open([CLOUD], {
-    lagMs: () => 240_000,
-    outcome: (verb) => (verb === "start" ? { takesMs: 20_000 } : {}),
-  });
+test.each([
+  ["before", 20_000],
+  ["after", 75_000],
+])(
+  "a machine that is cut off before a lagging list has shown it keeps its task, if its start command ends %s it joins",
+  async (_, takesMs) => {
+    const site = await open([CLOUD], {
+      lagMs: () => 240_000,
+      outcome: (verb) => (verb === "start" ? { takesMs } : {}),
+    });
+    await site.submit(3_600);
+    await site.cluster.advance("80s");
+    const [name] = site.on();
+    site.cluster.agent(name).cut("2min");
+    await site.cluster.advance("110s");
+    expect(site.running(name)).toHaveLength(1);
+  },
+);
+
+test("a machine that is cut off while the list has turned blind keeps its task", async () => {
+  const site = await open([CLOUD]);
   await site.submit(3_600);
-  await site.cluster.advance("80s");
+  await site.cluster.advance("2min");
+  site.behavior.isBlind = () => true;
+  await site.cluster.advance("6min");
   const [name] = site.on();
   site.cluster.agent(name).cut("2min");
   await site.cluster.advance("110s");
-  expect(site.running(name)).toHaveLength(1);
+  expect(site.commands).not.toContain(`stop ${name}`);
 });
 
 test("machines that a list never shows count toward the maximum, with one alert", async () => {

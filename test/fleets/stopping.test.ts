@@ -79,6 +79,26 @@ test("a service moves without a gap once it fits on a machine that stays", async
   expect([site.starts(), await site.alerts()]).toEqual([1, []]);
 });
 
+test.each([
+  ["moves", "15min", []],
+  ["stays after an hour", "10h", ["cloud"]],
+])("a service that is slow to become healthy %s", async (_, healthy, fleets) => {
+  const site = await open([CLOUD], FIXED);
+  site.cluster.tasks(({ command, agent }) => {
+    if (command !== "serve") return { after: "2min" };
+    return { healthy: agent === "fixed" ? healthy : "1s" };
+  });
+  await site.submit(120, { cpus: 4 });
+  await site.cluster.advance("5s");
+  const healthChecks = [
+    { protocol: "COMMAND", command: { value: "true" }, gracePeriodSeconds: 86_400 },
+  ];
+  await site.cluster.apply({ id: "/web", cmd: "serve", cpus: 2, mem: 64, healthChecks });
+  await site.cluster.advance("80min");
+  expect(site.on().map((name) => name.split("-")[0])).toEqual(fleets);
+  expect([site.running().length, site.cluster.ran().length]).toEqual([1, 3]);
+});
+
 test("a service that the master wrongly expects to fit elsewhere stays, and buys nothing", async () => {
   const site = await open([CLOUD], FIXED);
   const constraints = [["fleet", "LIKE", "cloud"]];

@@ -17,6 +17,8 @@ import { isSameJson } from "../../std/plain-json.ts";
 import { markGone } from "../agent/remove.ts";
 import { drainAgent, reactivateAgent } from "../agent/service.ts";
 import { isDrainedByFleet } from "../facts/fleet.ts";
+import { holdsResources } from "../facts/task.ts";
+import { isHealthy } from "../preemption/budgets.ts";
 import type { FleetMachineRow, FleetRow } from "../state/fleet-rows.ts";
 import { movingUntilMs } from "../state/index.ts";
 import type { AgentRow } from "../state/rows.ts";
@@ -52,6 +54,8 @@ const SILENCE_MS = 90_000;
 /** For an agent that cannot report its uploads, or whose output may be discarded. */
 const UPLOAD_WAIT_MS = MINUTE_MS;
 const MOVE_WAIT_MS = 10 * MINUTE_MS;
+/** For a move whose replacement has started. The master does not know its health check's grace. */
+const WARM_UP_MS = HOUR_MS;
 /** After a restore or an import, agents that the master does not know register within this time. */
 const RENEWAL_MS = 10 * MINUTE_MS;
 
@@ -70,6 +74,7 @@ interface Seen {
 export function advanceFleet(turn: Turn, fleet: FleetRow, report: FleetReport): void {
   const { state, nowMs } = turn;
   const listed = report.listed && new Set(report.listed.map((name) => name.toLowerCase()));
+  const assumed = new Set(report.assumed);
   const failed = new Set(report.failed);
   const listFailingMs = listed ? undefined : (fleet.listFailingMs ?? nowMs);
   const imported = listed ? withOrphans(state, fleet.imported, listed) : fleet.imported;
@@ -81,7 +86,7 @@ export function advanceFleet(turn: Turn, fleet: FleetRow, report: FleetReport): 
   const caughtUpMs = listCaughtUpMs(state, fleet, nowMs);
   for (const row of state.index.machinesOfFleet(fleet.name)) {
     const isListed = listed?.has(row.name.toLowerCase());
-    const machine = noted(turn, row, isListed);
+    const machine = noted(turn, row, { isListed, isAssumed: assumed.has(row.name) });
     advance(turn, {
       fleet,
       machine,
@@ -112,12 +117,16 @@ function withoutRows(state: MasterState, listed: ReadonlySet<string>, prefix?: s
   );
 }
 
-function noted({ state, nowMs }: Turn, row: FleetMachineRow, isListed?: boolean): FleetMachineRow {
+function noted(
+  { state, nowMs }: Turn,
+  row: FleetMachineRow,
+  { isListed, isAssumed }: Pick<Seen, "isListed"> & { readonly isAssumed: boolean },
+): FleetMachineRow {
   const hasRecovered = row.failure?.cause === "LOST" && hasSurvived(state, row, nowMs);
   const failure = hasRecovered ? undefined : unlessOld(row.failure, nowMs);
   const isNews = isListed !== undefined && row.phase.state !== "OFF";
-  // While a start is under way, the runner only assumes that its machine is listed.
-  const isShown = isNews && isListed && row.phase.state !== "STARTING";
+  // A runner of 0.3.0 does not report that it only assumes a starting machine to be listed.
+  const isShown = isNews && isListed && !isAssumed && row.phase.state !== "STARTING";
   const wasListed = row.wasListed ?? (isShown || undefined);
   const unlistedMs = isNews ? (isListed ? undefined : (row.unlistedMs ?? nowMs)) : row.unlistedMs;
   const isHidden = isNews ? hiddenAfter(state, { ...row, unlistedMs }, nowMs) : row.isHidden;
@@ -242,8 +251,9 @@ function advanceLoss(turn: Turn, { fleet, machine, agent, unlistedForMs }: Seen)
   const isUnreachable = agent?.connection.state === "UNREACHABLE";
   const awayMs = nowMs - (sinceMs ?? nowMs);
   const isLong = awayMs >= settingsOf(fleet).startMs;
-  // A list that has never had the name proves little.
-  const isAway = machine.wasListed ? isUnreachable || awayMs >= LOSS_MS : isLong;
+  // A list proves little if it has never had the name, or has lacked it while the machine ran.
+  const isAway =
+    machine.wasListed && !machine.isHidden ? isUnreachable || awayMs >= LOSS_MS : isLong;
   const isLost = isAway && unlistedForMs >= LOSS_MS;
   const isLongEmpty = isLong && isKnown(agent) && loadOf(state, agent).type === "NONE";
   const livedMs = (sinceMs ?? Infinity) - machine.sinceMs;
@@ -285,7 +295,10 @@ function advanceDrain(turn: Turn, seen: Seen, agent: AgentRow, drainSeq: number)
   const { service, connection } = agent;
   if (!isDrainedByFleet(agent) || !("startedMs" in service)) enter(turn, machine, { state: "ON" });
   else if (movingUntilMs(agent) !== undefined) {
-    const isLate = turn.nowMs - machine.sinceMs >= MOVE_WAIT_MS;
+    const waitedMs = turn.nowMs - machine.sinceMs;
+    const isLate =
+      waitedMs >= MOVE_WAIT_MS &&
+      (waitedMs >= WARM_UP_MS || !isWarmingUp(turn.state, agent, machine.sinceMs));
     if (isLate && loadOf(turn.state, agent).type !== "SPARE") cancelMove(turn, machine, agent);
   } else if (service.state === "DRAINED") {
     const standing = connection.state === "CONNECTED" ? connection.standing : undefined;
@@ -297,6 +310,17 @@ function advanceDrain(turn: Turn, seen: Seen, agent: AgentRow, drainSeq: number)
     if (loadOf(turn.state, agent).type === "VOLUMES") cancelMove(turn, machine, agent);
     else if (isUploaded) stopMachine(turn, machine, "IDLE");
   }
+}
+
+/** Whether a service of the agent has started an instance elsewhere that is not yet healthy. */
+function isWarmingUp(state: MasterState, agent: AgentRow, sinceMs: number): boolean {
+  const { index } = state;
+  return index.tasksOfAgent(agent.id).some(({ frameworkId, name }) =>
+    index
+      .tasksOfFramework(frameworkId)
+      .filter((it) => it.name === name && (it.launchedMs ?? 0) >= sinceMs && holdsResources(it))
+      .some((it) => !isHealthy(state, it)),
+  );
 }
 
 export function cancelMove(turn: Turn, machine: FleetMachineRow, agent: AgentRow): void {

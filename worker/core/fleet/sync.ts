@@ -35,7 +35,7 @@ export function syncFleets(turn: Turn, { sync_fleets: call }: rimrock.Call): voi
     return;
   }
   const reports = read.value;
-  const specs = reports.map(({ listed: _listed, failed: _failed, ...spec }) => spec);
+  const specs = reports.map(({ listed: _l, assumed: _a, failed: _f, ...spec }) => spec);
   const error = checkSpecs(state, specs, { hasBucket: call?.has_bucket === true });
   if (error !== undefined) {
     refuse(turn, error);
@@ -71,7 +71,7 @@ export function syncFleets(turn: Turn, { sync_fleets: call }: rimrock.Call): voi
       .map(({ name }) => ({ fleet, name }));
   });
   reportBoots(turn, plan);
-  reply(turn, { type: "FLEET_ORDERS", start, stop });
+  reply(turn, { type: "FLEET_ORDERS", start, stop, readsAssumed: true });
 }
 
 function readReports(text: string): Result<readonly FleetReport[], string> {

@@ -55,7 +55,7 @@ export function canSpare(state: MasterState, tasks: readonly TaskRow[]): boolean
   return lost.every(([key, count]) => count <= (spare.get(key) ?? 0));
 }
 
-function isHealthy({ tables }: MasterState, task: TaskRow): boolean {
+export function isHealthy({ tables }: MasterState, task: TaskRow): boolean {
   if (task.state !== "TASK_RUNNING" || task.preemption || task.killedBy) return false;
   const agent = tables.agent.get(task.agentId);
   if (agent === undefined || ("config" in agent.service && movingUntilMs(agent) === undefined))

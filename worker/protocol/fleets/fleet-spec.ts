@@ -43,6 +43,7 @@ const RULES: { readonly [F in keyof FleetReport]-?: Rule } = {
   discardOutput: [(value) => typeof value === "boolean", "true or false"],
   roles: [isText, "a list of roles", 100],
   listed: names,
+  assumed: names,
   failed: names,
 };
 
