@@ -328,6 +328,9 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 236042, bug: "a service grew above its limit in the room of a replaced instance" },
     { seed: 237065, bug: "an update gave the room of a replaced instance to a further one" },
     { seed: 218537, bug: "a right to reclaim and a colleague's holds ended each other in a loop" },
+    { seed: 239282, bug: "a fleet stopped a machine that its lagging list had never shown" },
+    { seed: 239370, bug: "a lagging person found no room behind a hold that lost every contest" },
+    { seed: 241264, bug: "a subrole took back the room of its last victim, in a loop" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },
@@ -359,20 +362,4 @@ export interface OpenSeed extends FoundSeed {
 }
 
 /** Seeds whose bugs are not fixed yet. Their tests fail once they pass, or fail differently. */
-export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {
-  "test/simulator/mixed/mixed.slow.test.ts": [
-    {
-      seed: 239282,
-      bug: "a machine counts as listed during its slow start, and as lost after a brief cut",
-      failures: [
-        "STOPPED: service15 was stopped on gpu at 1385.001 s, but is not preemptible",
-        "PROVIDER: cloud-b7e5d2ec-7c is stopped under task service14.instance-5592fbb8-6514-477c-ba39-db8e76dd9dd0._app.1",
-      ],
-    },
-    {
-      seed: 239370,
-      bug: "a person's large task finds no room behind the holds of two large services",
-      failures: ["UNFAIR: the person of run3 has 0.0 CPUs, and that of run2 9.0"],
-    },
-  ],
-};
+export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {};

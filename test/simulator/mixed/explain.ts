@@ -28,10 +28,10 @@ export function timelineText({ actions, tasks, powered, reports }: History): str
     add(at, `> ${type} ${name ?? role ?? ""}`, machine);
     if (plan) add(at, `plan: ${JSON.stringify(plan)}`);
   }
-  for (const { end, name, state = "is off", machine } of [...tasks, ...powered])
-    if (end < Infinity) add(end, `${name} ${state}`, machine);
-  for (const { start, name, machine } of [...powered, ...tasks])
-    add(start, `${name} starts`, machine);
+  const nameOf = ({ name, version }) => (version ? `${name} v${version}` : name);
+  for (const it of [...tasks, ...powered])
+    if (it.end < Infinity) add(it.end, `${nameOf(it)} ${it.state ?? "is off"}`, it.machine);
+  for (const it of [...powered, ...tasks]) add(it.start, `${nameOf(it)} starts`, it.machine);
   for (const { at, concerns, whys, openAlerts } of reports) {
     for (const { what } of concerns) add(at, `status: ${what}`);
     for (const [name, it] of Object.entries(whys))

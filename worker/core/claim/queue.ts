@@ -184,6 +184,9 @@ function leaderTest(
 }
 
 function withPrecedence({ claims, tables }: MasterState, queue: Entry[]): readonly ClaimRow[] {
+  const hasFollowedPast = (claim: ClaimRow, client: string): boolean =>
+    tables.plan.get(keyOf.claim(claim))?.catchUp?.leader !== undefined &&
+    claims.precedences.get(keyOf.claim(claim))?.ahead.has(client) === false;
   // The earliest precedence moves last, and so ends up first.
   for (const [key, { ahead }] of [...claims.precedences].reverse()) {
     const claim = tables.claim.get(key);
@@ -194,6 +197,8 @@ function withPrecedence({ claims, tables }: MasterState, queue: Entry[]): readon
     for (let at = from - 1; at >= 0; at--) {
       const other = queue[at] ?? own;
       if (isInEarlierTier(queue, other, own)) break;
+      // In front of a lagging person, it would only lose each contest to the leading colleague.
+      if (ahead.has(other.client) && hasFollowedPast(other.claim, own.client)) break;
       // A claim of its own client may have passed it on the way past another client's.
       const lead = own.passesOwn - other.passesOwn || other.claim.position - own.claim.position;
       if (other.client === own.client ? lead > 0 : !ahead.has(other.client)) to = at;

@@ -52,12 +52,11 @@ export function hasBegun({ resources, wanted }: HoldRow): boolean {
 export function isOwed({ tables, index, claims }: MasterState, key: string): boolean {
   if (!tables.plan.get(key)?.isOwed) return false;
   if (claims.starts.get(key) !== undefined) return true;
-  return (
-    !tables.claim.get(key)?.together &&
-    index
-      .holdsOfClaim(key)
-      .some(({ readyMs }) => readyMs === 0 || (readyMs && index.hasVictims(key)))
-  );
+  if (tables.claim.get(key)?.together) return false;
+  // The queue is ordered between the last victim's end and the filling of its hold.
+  const isDue = ({ agentId }: HoldRow): boolean =>
+    index.hasVictims(key) || claims.toFillNow.has(agentId);
+  return index.holdsOfClaim(key).some((it) => it.readyMs === 0 || (it.readyMs && isDue(it)));
 }
 
 /** What the other claims of these roles will use once their victims have ended. */
