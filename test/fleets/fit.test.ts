@@ -20,6 +20,25 @@ async function learn(site) {
   await site.cluster.advance("30s");
 }
 
+test.each([
+  ["warns", ["ml"], 1],
+  ["does not warn", undefined, 0],
+])("a drain's plan %s of split room if a fleet serves the teams %s", async (_, roles, count) => {
+  const agents = { old: "cpus:4;mem:8192", a: "cpus:2;mem:8192", b: "cpus:2;mem:8192" };
+  const { cluster, operator } = await open([{ ...CLOUD, roles }], { agents });
+  await cluster.advance("20s");
+  await cluster.cli("agent deactivate a");
+  await cluster.cli("agent deactivate b");
+  await cluster.apply({ id: "/large", cmd: "serve", cpus: 2, mem: 64 });
+  await cluster.apply({ id: "/small", cmd: "serve", cpus: 1, mem: 64, instances: 2 });
+  await cluster.cli("agent reactivate a");
+  await cluster.cli("agent reactivate b");
+  const { services } = await cluster.wait(operator.services.drainPlan([cluster.agent("old").id]));
+  expect(services.filter(({ message }) => /may not get that room/.test(message))).toHaveLength(
+    count,
+  );
+});
+
 const [DAEMON, UNMET, SMALL] = [/on every agent/, /constraint|requirements/, /Insufficient|small/];
 const GPUS = `${SIZE};gpus:1`;
 const ZONE = { agent: { region: "east", zone: "a" }, before: learn };

@@ -60,6 +60,22 @@ test("a plan counts what another team's guarantee keeps free", async () => {
   expect((await planOf("shop", 1)) + (await planOf("ml", 5))).not.toMatch(/misfit/);
 });
 
+test("a plan counts the part of a lent guarantee that nobody has borrowed", async () => {
+  const { cluster, start, deploy } = await openShell({
+    agents: [{ resources: "cpus:8;mem:4096;ports:[31000-31009]" }],
+  });
+  await start("quota set ml --guarantee cpus=6 --lend").end();
+  await start("role preemptible lab=30s").end();
+  await deploy(app("train", { role: "lab/night", cpus: 1, instances: 1 }));
+  await cluster.advance(5_000);
+  const planOf = async (cpus: number) => {
+    const web = app("web", { role: "shop", cpus, instances: 1 });
+    return (await cluster.request("POST", "/services?plan=true", web)).text;
+  };
+  expect(await planOf(3)).toMatch(/guarantees of other teams keep 5 cpus free/);
+  expect(await planOf(2)).not.toMatch(/misfit/);
+});
+
 test("no guarantee keeps a team from its own reservation", async () => {
   const { cluster, start } = await openShell({
     agents: [{ resources: "cpus:4;cpus(shop):4;mem:4096;ports:[31000-31009]" }],

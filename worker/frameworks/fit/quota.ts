@@ -4,6 +4,7 @@ import type { Amounts } from "../../protocol/records/records.ts";
 import type { RoleDocument } from "../../protocol/records/roles.ts";
 import { topRole } from "../../resources/roles.ts";
 import { resourceNoun } from "../../sdk/placement/failure-text.ts";
+import { groupBy } from "../../std/groups.ts";
 import { formatAmount, formatResource } from "../../std/readable.ts";
 import { minus } from "./survey.ts";
 
@@ -99,14 +100,14 @@ export class Quota {
     { wanted, growth, free }: Record<"wanted" | "growth" | "free", Amounts>,
   ): string | undefined {
     const unmetOf = (team: string, kind: string) => this.#unmet.get(team)?.[kind];
-    // What is borrowed can be taken back, and need not be free.
-    const keepers = this.#keepersAgainst(role).filter(({ name }) => !this.#lent.has(name));
+    const keepers = this.#keepersAgainst(role);
+    const lenders = keepers.filter(({ rimrock }) => rimrock.lends);
     for (const [kind, amount] of Object.entries(wanted)) {
       const isGuaranteed = (growth[kind] ?? 0) <= (unmetOf(topRole(role), kind) ?? -1) + TOLERANCE;
-      const kept = keepers.reduce(
-        (sum, { name }) => sum + Math.max(0, unmetOf(name, kind) ?? 0),
-        0,
-      );
+      const keptBy = (teams: readonly RoleDocument[]): number =>
+        teams.reduce((sum, { name }) => sum + Math.max(0, unmetOf(name, kind) ?? 0), 0);
+      // What is borrowed can be taken back, and need not be free.
+      const kept = keptBy(keepers) - Math.min(keptBy(lenders), this.#reclaimable(kind));
       const left = (free[kind] ?? 0) - amount + TOLERANCE;
       if (isGuaranteed || amount === 0 || left < 0 || left >= kept) continue;
       return (
@@ -115,6 +116,20 @@ export class Quota {
       );
     }
     return undefined;
+  }
+
+  /** What preemptible roles use above their teams' guarantees, as in `core/allocator/quota.ts`. */
+  #reclaimable(kind: string): number {
+    const preemptible = this.#all.filter(({ rimrock }) => rimrock.notice_seconds !== undefined);
+    // A role's allocation includes its subroles'.
+    const highest = preemptible.filter(
+      ({ name }) => !preemptible.some((it) => name.startsWith(`${it.name}/`)),
+    );
+    return [...groupBy(highest, ({ name }) => topRole(name))].reduce((sum, [team, roles]) => {
+      const held = roles.reduce((amount, { allocated }) => amount + (allocated[kind] ?? 0), 0);
+      const above = -(this.#unmet.get(team)?.[kind] ?? -held);
+      return sum + Math.max(0, Math.min(held, above));
+    }, 0);
   }
 
   /** The other teams, except those that lend their guarantee to a preemptible `role`. */

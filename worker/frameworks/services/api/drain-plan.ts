@@ -47,6 +47,8 @@ interface Move {
   readonly placed: number;
   /** Other work holds room where they would start, so the master's queue decides. */
   readonly meetsHolds: boolean;
+  /** A fleet could start a machine for an instance. */
+  readonly hasFleet: boolean;
   /** A message, if its role has no quota for a replacement. */
   readonly quota: string | undefined;
   readonly preemption?: Preemption;
@@ -111,8 +113,7 @@ export async function drainPlan(asking: Asking<"GET /services/drain-plan">): Pro
 /** The services that would lack room if smaller instances got offers first, and spread out. */
 function crowdedOut(check: FitCheck, moves: ReadonlyMap<string, Move>): readonly [string, Move][] {
   const fitting = [...moves].filter(([, it]) => !isShort(it));
-  // A fleet can start a machine for the larger instance.
-  if (fitting.length < 2 || check.fleetRoom.fleets.length > 0) return [];
+  if (fitting.length < 2) return [];
   const sizeOf = ({ demand }: Move): Amounts => Object.fromEntries(totalScalars(demand.needs));
   for (const [, it] of fitting)
     for (const agentId of it.agentIds) check.allocate(agentId, times(sizeOf(it), -1));
@@ -128,7 +129,7 @@ function crowdedOut(check: FitCheck, moves: ReadonlyMap<string, Move>): readonly
     const { sites } = check.placeWithFleets(needs, count, { excluded: new Set(avoided), peers });
     taken.push(...sites);
     for (const { agentId } of sites) check.allocate(agentId, sizeOf(move));
-    if (sites.length < count) lacking.push([id, move]);
+    if (sites.length < count && !move.hasFleet) lacking.push([id, move]);
   }
   return lacking;
 }
@@ -307,6 +308,7 @@ function moveOf(
   const author = state.services.get(spec.id)?.author;
   const needs = author ? needsFor(author, needsOf(spec)) : needsOf(spec);
   const { sites } = check.placeWithFleets(needs, here.length, { excluded, peers });
+  const hasFleet = check.fleetFor(needs, 1) !== undefined;
   const stopsFirst = forbidsOverlap(spec, here.length + elsewhere.length);
   const quota =
     (stopsFirst ? undefined : check.quota.shortage(spec.role, amountsOf(spec, 1))) ??
@@ -326,6 +328,7 @@ function moveOf(
     agentIds,
     placed: sites.length,
     meetsHolds: check.meetsHolds(sites),
+    hasFleet,
     quota,
   };
 }
