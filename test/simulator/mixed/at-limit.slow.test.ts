@@ -220,3 +220,17 @@ test("a claim holds no more room than its victims' quota will cover", async () =
   );
   expect(tasks.find(({ name }) => name === "run1").start).toBeLessThan(80);
 });
+
+test("a run moves to its team's spare work once that frees enough quota", async () => {
+  const scenario = example([2, 2, 3], 300, [
+    quota("b", { limit: 4 }),
+    submit(5, "run0", "c", [1, 2], { host: "m0" }),
+    submit(5, "run1", "c", [1, 1], { host: "m1", seconds: 100 }),
+    submit(5, "run2", "b", [2, 1], { host: "m2" }),
+    submit(5, "run3", "b", [1, 1], { host: "m2", seconds: 200 }),
+    submit(10, "run4", "b", [1, 1], { host: "m1", spare: true }),
+    submit(20, "run5", "b", [1, 2]),
+  ]);
+  const { tasks } = await play(scenario, scenario.until);
+  expect(tasks.find(({ name }) => name === "run5")?.machine).toBe("m1");
+});

@@ -172,12 +172,17 @@ export function gainsByEvicting(turn: Turn, claim: ClaimRow, agentId: AgentId): 
   const key = keyOf.claim(claim);
   if ((state.claims.starts.get(key) ?? Infinity) <= nowMs || state.index.hasVictims(key))
     return false;
-  const victims = stayingUnits(state, agentId);
-  if (victims.length === 0 || keepsDeclining(turn, claim)) return false;
-  if (isCoveredByQuota(state, claim, { count: 1, victims, horizon })) return true;
+  if (stayingUnits(state, agentId).length === 0 || keepsDeclining(turn, claim)) return false;
+  if (hasQuotaByEvicting(state, claim, agentId)) return true;
   // The quota may be freed on another agent, which changes nothing on this one.
   moveWithQuota(state, key, agentId);
   return false;
+}
+
+/** Whether the agent has spare work, without which the claim has quota for an instance. */
+export function hasQuotaByEvicting(state: MasterState, claim: ClaimRow, agentId: AgentId): boolean {
+  const victims = stayingUnits(state, agentId);
+  return victims.length > 0 && isCoveredByQuota(state, claim, { count: 1, victims, horizon });
 }
 
 /**

@@ -21,6 +21,7 @@ import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import { quotaVictimsOf } from "./early-room.ts";
+import { hasQuotaByEvicting } from "./evict.ts";
 import { Fitter, without } from "./openings.ts";
 import { instancesOf } from "./place.ts";
 import { yieldsQuota } from "./quota.ts";
@@ -190,8 +191,10 @@ export function retryMoves(state: MasterState): void {
   for (const [key, agentIds] of claims.toMoveWithQuota) {
     const claim = claims.starts.has(key) ? tables.claim.get(key) : undefined;
     claims.work -= (tables.hold.size + tables.offer.size) >> 2;
-    if (claim && !isCoveredByQuota(state, claim, { count: unitOf(claim), horizon: "NOW" }))
-      continue;
+    const hasQuota = (it: ClaimRow): boolean =>
+      isCoveredByQuota(state, it, { count: unitOf(it), horizon: "NOW" }) ||
+      [...agentIds].some((agentId) => hasQuotaByEvicting(state, it, agentId));
+    if (claim && !hasQuota(claim)) continue;
     claims.toMoveWithQuota.delete(key);
     for (const agentId of claim ? agentIds : []) claims.toMoveTo.add(agentId);
   }
