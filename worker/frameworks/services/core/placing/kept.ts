@@ -50,7 +50,8 @@ export function noteEnd(turn: Turn, status: mesos.TaskStatus): void {
   const instance = state.instances.get(instanceId);
   if (target === undefined || agent_id === undefined || rimrock_preempted_by) return;
   if (!hasEnded) {
-    const { hadCount = target.hadCount, agentIds = [] } = returnOf(target, turn.nowMs) ?? {};
+    const { agentIds = [] } = returnOf(target, turn.nowMs) ?? {};
+    const hadCount = countAfterReturn(turn, target, agentIds[0]) ?? target.hadCount;
     if (!hadCount || agentIds.includes(agent_id.value)) return;
     const counts = { hadCount, launched: launchedCount(instancesOfService(state, serviceId)) };
     const returned = { ...counts, agentIds: [...agentIds, agent_id.value], atMs: turn.nowMs };
@@ -90,7 +91,7 @@ function returnOf({ returned }: TargetRow, nowMs: number): TargetRow["returned"]
 function countAfterReturn(
   { state, nowMs }: Turn,
   target: TargetRow,
-  agentId: string,
+  agentId = "",
 ): number | undefined {
   const returned = returnOf(target, nowMs);
   if (!returned?.agentIds.includes(agentId)) return undefined;
