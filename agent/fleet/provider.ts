@@ -61,7 +61,6 @@ export class Provider {
   readonly #pauses = new Map<Verb, () => void>();
   #listing: { readonly names: ReadonlySet<string>; readonly endedMs: number } | undefined;
   #listings = 0;
-  #sendsAssumed = false;
   #isClosed = false;
 
   constructor(fleet: Fleet, around: Surroundings) {
@@ -93,12 +92,11 @@ export class Provider {
       .filter(([name, { isListed }]) => isListed && !listing.names.has(name))
       .map(([name]) => name);
     const listed = [...listing.names, ...assumed];
-    return { ...report, listed, ...(this.#sendsAssumed && assumed.length > 0 && { assumed }) };
+    return { ...report, listed, ...(assumed.length > 0 && { assumed }) };
   }
 
   /** Takes the master's response to `report`. */
   obey({ name, failed = [] }: FleetReport, orders: FleetOrders): void {
-    this.#sendsAssumed = orders.readsAssumed === true;
     for (const machine of failed) this.#failed.delete(machine);
     for (const verb of ["stop", "start"] as const)
       for (const order of orders[verb]) if (order.fleet === name) this.#enqueue(verb, order);

@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { FleetRoom } from "../../worker/frameworks/fit/fleets.ts";
 import { GPU_SHARE } from "../../worker/protocol/agents/gpu-attributes.ts";
+import { Operator } from "../../worker/sdk/operator.ts";
 
 function newMachine(size: object) {
   const fleet = { spec: { name: "cloud", max: 1 }, state: "ACTIVE", attributes: {}, machines: [] };
@@ -17,4 +18,18 @@ test("a fleet that reports no ports has all of them", () => {
 test("a fleet that does not report its terms takes only work with GPUs if it has any", () => {
   const sizes = [{}, { gpus: 1 }, { [GPU_SHARE]: 1 }];
   expect(sizes.map((size) => newMachine(size).fleet.only_gpus)).toEqual([false, true, true]);
+});
+
+test("a runner's report is sent again without the field that an older master rejects", async () => {
+  const bodies = [];
+  const fetch = async (...request) => {
+    bodies.push(await new Request(...request).text());
+    return bodies.at(-1).includes("assumed")
+      ? new Response("Fleet cloud has the unknown field 'assumed'.", { status: 400 })
+      : Response.json({ start: [], stop: [] });
+  };
+  const report = { name: "cloud", max: 1, resources: "cpus:1", listed: ["a"], assumed: ["a"] };
+  const { fleets } = new Operator({ url: "http://master.test", fetch });
+  expect(await fleets.sync([report])).toEqual({ start: [], stop: [] });
+  expect(JSON.parse(bodies[1]).fleets[0].listed).toEqual(["a"]);
 });

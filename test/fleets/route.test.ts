@@ -8,7 +8,6 @@ import { startCluster } from "../frameworks/support/cluster.ts";
 
 const FLEET = { name: "cloud", max: 3, resources: "cpus:8;mem:16384", discardOutput: true };
 const KEY = Buffer.alloc(32, 1).toString("base64");
-const NO_ORDERS = { start: [], stop: [], readsAssumed: true };
 
 async function open(options = {}) {
   const cluster = await startCluster({ agents: 0, nowMs: Date.now(), ...options });
@@ -65,7 +64,7 @@ test("a start order is given once, with a token for its name alone", async () =>
   const fleets = [{ ...FLEET, attributes: "kind:spot", min: 1, listed: [] }];
   const [order] = (await post(fleets, runner)).json.start;
   await cluster.restartMaster();
-  expect((await post(fleets, runner)).json).toEqual(NO_ORDERS);
+  expect((await post(fleets, runner)).json).toEqual({ start: [], stop: [] });
   const join = async (hostname, public_key = KEY) => {
     const body = { public_key, hostname };
     return (await cluster.request("POST", "/agent-link/v1/join", body, order)).status;
@@ -156,7 +155,7 @@ test("one list that lacks a stopping machine does not free its place", async () 
   const fleet = { max: 1, idleSeconds: 0 };
   const { name } = await join(fleet);
   expect(await stopsWithin(90, { ...fleet, listed: [name] })).toEqual([name]);
-  expect(await sync({ ...fleet, min: 1, listed: [] })).toEqual(NO_ORDERS);
+  expect(await sync({ ...fleet, min: 1, listed: [] })).toEqual({ start: [], stop: [] });
   expect((await sync({ ...fleet, min: 1, listed: [name] })).stop).toHaveLength(1);
   await sync({ ...fleet, min: 1, listed: [] });
   expect((await sync({ ...fleet, min: 1, listed: [] })).start).toHaveLength(1);

@@ -1,6 +1,7 @@
 /** Manages a cluster's fleets. Use it as `operator.fleets`. */
 
 import type { FleetList, FleetOrders, FleetReport } from "../protocol/fleets/fleets.ts";
+import { SchedulerError } from "./error.ts";
 import type { CallOptions } from "./master-client.ts";
 import { RouteGroup } from "./routes.ts";
 
@@ -12,8 +13,16 @@ export class Fleets extends RouteGroup {
   }
 
   /** Reports a runner's fleets, and returns the machines that it must start and stop. */
-  sync(fleets: readonly FleetReport[], { signal }: CallOptions = {}): Promise<FleetOrders> {
-    return this.routes.call("POST /fleets/sync", { signal }, { fleets });
+  async sync(fleets: readonly FleetReport[], { signal }: CallOptions = {}): Promise<FleetOrders> {
+    try {
+      return await this.routes.call("POST /fleets/sync", { signal }, { fleets });
+    } catch (error) {
+      // A master of 0.3.0 rejects the field `assumed`.
+      const isInvalid = SchedulerError.is(error) && error.status === 400;
+      if (!isInvalid || !fleets.some(({ assumed }) => assumed)) throw error;
+      const older = fleets.map(({ assumed: _, ...report }) => report);
+      return await this.sync(older, { signal });
+    }
   }
 
   /** Pauses a fleet: it starts no machines, but still stops idle ones. */

@@ -21,9 +21,10 @@ import { holdsResources } from "../facts/task.ts";
 import { isHealthy } from "../preemption/budgets.ts";
 import type { FleetMachineRow, FleetRow } from "../state/fleet-rows.ts";
 import { movingUntilMs } from "../state/index.ts";
-import type { AgentRow } from "../state/rows.ts";
+import type { AgentRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";
+import { lastStatus } from "../task/complete.ts";
 import {
   agentOf,
   awaySinceMs,
@@ -129,7 +130,8 @@ function noted(
   const isShown = isNews && isListed && !isAssumed && row.phase.state !== "STARTING";
   const wasListed = row.wasListed ?? (isShown || undefined);
   const unlistedMs = isNews ? (isListed ? undefined : (row.unlistedMs ?? nowMs)) : row.unlistedMs;
-  const isHidden = isNews ? hiddenAfter(state, { ...row, unlistedMs }, nowMs) : row.isHidden;
+  const isHidden =
+    isNews && !isAssumed ? hiddenAfter(state, { ...row, unlistedMs }, nowMs) : row.isHidden;
   const news = { failure, wasListed, unlistedMs, isHidden };
   // `Object.entries` widens the keys of `news` to strings.
   const isSame = Object.entries(news).every(([key, it]) => row[key as keyof typeof news] === it);
@@ -251,7 +253,7 @@ function advanceLoss(turn: Turn, { fleet, machine, agent, unlistedForMs }: Seen)
   const isUnreachable = agent?.connection.state === "UNREACHABLE";
   const awayMs = nowMs - (sinceMs ?? nowMs);
   const isLong = awayMs >= settingsOf(fleet).startMs;
-  // A list proves little if it has never had the name, or has lacked it while the machine ran.
+  // A list proves little if it has never had the name, or has long lacked a running machine.
   const isAway =
     machine.wasListed && !machine.isHidden ? isUnreachable || awayMs >= LOSS_MS : isLong;
   const isLost = isAway && unlistedForMs >= LOSS_MS;
@@ -295,11 +297,7 @@ function advanceDrain(turn: Turn, seen: Seen, agent: AgentRow, drainSeq: number)
   const { service, connection } = agent;
   if (!isDrainedByFleet(agent) || !("startedMs" in service)) enter(turn, machine, { state: "ON" });
   else if (movingUntilMs(agent) !== undefined) {
-    const waitedMs = turn.nowMs - machine.sinceMs;
-    const isLate =
-      waitedMs >= MOVE_WAIT_MS &&
-      (waitedMs >= WARM_UP_MS || !isWarmingUp(turn.state, agent, machine.sinceMs));
-    if (isLate && loadOf(turn.state, agent).type !== "SPARE") cancelMove(turn, machine, agent);
+    if (isMoveLate(turn, agent, machine.sinceMs)) cancelMove(turn, machine, agent);
   } else if (service.state === "DRAINED") {
     const standing = connection.state === "CONNECTED" ? connection.standing : undefined;
     const mayGiveUp =
@@ -312,15 +310,19 @@ function advanceDrain(turn: Turn, seen: Seen, agent: AgentRow, drainSeq: number)
   }
 }
 
-/** Whether a service of the agent has started an instance elsewhere that is not yet healthy. */
-function isWarmingUp(state: MasterState, agent: AgentRow, sinceMs: number): boolean {
-  const { index } = state;
-  return index.tasksOfAgent(agent.id).some(({ frameworkId, name }) =>
-    index
-      .tasksOfFramework(frameworkId)
-      .filter((it) => it.name === name && (it.launchedMs ?? 0) >= sinceMs && holdsResources(it))
-      .some((it) => !isHealthy(state, it)),
-  );
+/** A move goes on while a replacement is not yet healthy, or has only just become so. */
+function isMoveLate({ state, nowMs }: Turn, agent: AgentRow, sinceMs: number): boolean {
+  if (nowMs - sinceMs < MOVE_WAIT_MS) return false;
+  const load = loadOf(state, agent);
+  if (load.type !== "MOVABLE") return load.type !== "SPARE";
+  if (nowMs - sinceMs >= WARM_UP_MS) return true;
+  const names = new Set(load.tasks.map(({ name }) => name));
+  const isWarm = (it: TaskRow): boolean =>
+    isHealthy(state, it) && nowMs - 1_000 * (lastStatus(it)?.timestamp ?? 0) >= MOVE_WAIT_MS;
+  return [...new Set(load.tasks.map(({ frameworkId }) => frameworkId))]
+    .flatMap((id) => state.index.tasksOfFramework(id))
+    .filter((it) => names.has(it.name) && (it.launchedMs ?? 0) >= sinceMs && holdsResources(it))
+    .every(isWarm);
 }
 
 export function cancelMove(turn: Turn, machine: FleetMachineRow, agent: AgentRow): void {

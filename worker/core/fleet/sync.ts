@@ -71,7 +71,7 @@ export function syncFleets(turn: Turn, { sync_fleets: call }: rimrock.Call): voi
       .map(({ name }) => ({ fleet, name }));
   });
   reportBoots(turn, plan);
-  reply(turn, { type: "FLEET_ORDERS", start, stop, readsAssumed: true });
+  reply(turn, { type: "FLEET_ORDERS", start, stop });
 }
 
 function readReports(text: string): Result<readonly FleetReport[], string> {

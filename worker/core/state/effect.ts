@@ -91,7 +91,6 @@ export type Reply =
       readonly type: "FLEET_ORDERS";
       readonly start: readonly MachineStart[];
       readonly stop: readonly FleetOrder[];
-      readonly readsAssumed?: true;
     }
   /** 200 with an empty body: carried out. */
   | { readonly type: "DONE" };

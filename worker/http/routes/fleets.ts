@@ -60,6 +60,5 @@ async function sync(context: ContextOf<"POST /fleets/sync">): Promise<Reply<"POS
     const token = join && (await signToken(keys, { ...join, kind: "join", scope: entry.id }));
     return { ...order, token: token?.reveal() };
   });
-  const { stop, readsAssumed } = applied.reply;
-  return reply(context, { start: await Promise.all(signed), stop, readsAssumed }, NO_STORE);
+  return reply(context, { start: await Promise.all(signed), stop: applied.reply.stop }, NO_STORE);
 }

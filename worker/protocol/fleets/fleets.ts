@@ -34,7 +34,7 @@ export interface FleetSpec {
 export interface FleetReport extends FleetSpec {
   /** The machines that are on, or that exist. Absent if the command `list` has failed. */
   readonly listed?: readonly string[] | undefined;
-  /** Those of `listed` that `list` has not printed. Send it only to a master that `readsAssumed`. */
+  /** Those of `listed` that `list` has not printed. */
   readonly assumed?: readonly string[] | undefined;
   /** The machines whose command `start` has failed since the last successful call. */
   readonly failed?: readonly string[] | undefined;
@@ -62,8 +62,6 @@ export interface FleetOrders {
   readonly start: readonly StartOrder[];
   /** Each is repeated until the machine is no longer listed. */
   readonly stop: readonly FleetOrder[];
-  /** Absent in 0.3.0, whose master rejects a report with `assumed`. */
-  readonly readsAssumed?: true | undefined;
 }
 
 export type FleetMachineState = "OFF" | "STARTING" | "ON" | "DRAINING" | "STOPPING";
