@@ -136,7 +136,7 @@ export class FitCheck {
     }: { growth?: number; drained?: ReadonlySet<string | undefined> } = {},
   ): string | undefined {
     // Room on further machines could be enough.
-    if (!this.survey.isComplete || this.fleetRoom.fleets.length > 0) return undefined;
+    if (!this.survey.isComplete || this.fleetFor(needs, 1) !== undefined) return undefined;
     const each = Object.fromEntries(totalScalars(needs));
     let [wanted, free]: [Amounts, Amounts] = [times(each, instances), {}];
     for (const agent of this.#active.values()) {

@@ -78,8 +78,9 @@ export class FleetRoom {
     );
   }
 
+  /** Negative amounts give back what was allocated. */
   allocate(agentId: string, amounts: Amounts): void {
-    if (Object.values(amounts).some((it) => it > 0))
+    if (this.#allocated.has(agentId) || Object.values(amounts).some((it) => it > 0))
       this.#allocated.set(agentId, plus(this.#allocated.get(agentId) ?? {}, amounts));
   }
 

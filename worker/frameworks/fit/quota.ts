@@ -4,9 +4,8 @@ import type { Amounts } from "../../protocol/records/records.ts";
 import type { RoleDocument } from "../../protocol/records/roles.ts";
 import { topRole } from "../../resources/roles.ts";
 import { resourceNoun } from "../../sdk/placement/failure-text.ts";
-import { groupBy } from "../../std/groups.ts";
 import { formatAmount, formatResource } from "../../std/readable.ts";
-import { minus } from "./survey.ts";
+import { minus, plus } from "./survey.ts";
 
 /** Half of the smallest amount, so that rounding errors are not a shortage. */
 const TOLERANCE = 0.0005;
@@ -18,14 +17,21 @@ export class Quota {
   readonly #lent = new Map<string, Amounts>();
   /** By team, the unused part of its guarantee, which is negative above that. */
   readonly #unmet = new Map<string, Amounts>();
-
+  /** By team, what its preemptible roles use. */
+  readonly #preemptible = new Map<string, Amounts>();
+  readonly #preemptibleRoles: readonly string[];
   readonly #all: readonly RoleDocument[];
 
   constructor(roles: readonly RoleDocument[]) {
     this.#all = roles;
-    const borrowers = roles.filter(
-      ({ rimrock, allocated }) =>
-        rimrock.notice_seconds !== undefined && Object.values(allocated).some((it) => it > 0),
+    const preemptible = roles.filter(({ rimrock }) => rimrock.notice_seconds !== undefined);
+    this.#preemptibleRoles = preemptible.map(({ name }) => name);
+    const names = new Set(this.#preemptibleRoles);
+    // A role's allocation includes its subroles', which are preemptible too.
+    for (const { name, allocated } of preemptible)
+      if (!names.has(name.replace(/\/?[^/]*$/, ""))) this.#countIfPreemptible(name, allocated);
+    const borrowers = preemptible.filter(({ allocated }) =>
+      Object.values(allocated).some((it) => it > 0),
     );
     for (const { name, quota, rimrock } of roles) {
       this.#unmet.set(name, minus(quota.guarantee, quota.consumed));
@@ -120,24 +126,25 @@ export class Quota {
 
   /** What preemptible roles use above their teams' guarantees, as in `core/allocator/quota.ts`. */
   #reclaimable(kind: string): number {
-    const preemptible = this.#all.filter(({ rimrock }) => rimrock.notice_seconds !== undefined);
-    // A role's allocation includes its subroles'.
-    const highest = preemptible.filter(
-      ({ name }) => !preemptible.some((it) => name.startsWith(`${it.name}/`)),
-    );
-    return [...groupBy(highest, ({ name }) => topRole(name))].reduce((sum, [team, roles]) => {
-      const held = roles.reduce((amount, { allocated }) => amount + (allocated[kind] ?? 0), 0);
+    return [...this.#preemptible].reduce((sum, [team, { [kind]: held = 0 }]) => {
       const above = -(this.#unmet.get(team)?.[kind] ?? -held);
       return sum + Math.max(0, Math.min(held, above));
     }, 0);
   }
 
+  #countIfPreemptible(role: string, amounts: Amounts): void {
+    const team = topRole(role);
+    if (this.#isPreemptible(role))
+      this.#preemptible.set(team, plus(this.#preemptible.get(team) ?? {}, amounts));
+  }
+
+  #isPreemptible(role: string): boolean {
+    return this.#preemptibleRoles.some((name) => `${role}/`.startsWith(`${name}/`));
+  }
+
   /** The other teams, except those that lend their guarantee to a preemptible `role`. */
   #keepersAgainst(role: string): readonly RoleDocument[] {
-    const borrows = this.#all.some(
-      ({ name, rimrock }) =>
-        rimrock.notice_seconds !== undefined && `${role}/`.startsWith(`${name}/`),
-    );
+    const borrows = this.#isPreemptible(role);
     return this.#all.filter((it) => it.name !== topRole(role) && !(borrows && it.rimrock.lends));
   }
 
@@ -146,6 +153,7 @@ export class Quota {
     for (const each of this.#above(role)) each.left = minus(each.left, amounts);
     const lent = this.#lent.get(topRole(role));
     if (lent) this.#lent.set(topRole(role), minus(lent, amounts));
+    this.#countIfPreemptible(role, amounts);
     this.useGuarantee(role, amounts);
   }
 

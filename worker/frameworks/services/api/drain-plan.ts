@@ -47,10 +47,10 @@ interface Move {
   readonly placed: number;
   /** Other work holds room where they would start, so the master's queue decides. */
   readonly meetsHolds: boolean;
-  /** A fleet could start a machine for an instance. */
-  readonly hasFleet: boolean;
   /** A message, if its role has no quota for a replacement. */
   readonly quota: string | undefined;
+  /** That message is about others' guarantees, so the services compete for what those leave. */
+  readonly lacksHeadroom: boolean;
   readonly preemption?: Preemption;
   /** Another service of the drain may get its room, or its team's fair share, first. */
   readonly hasRival?: boolean;
@@ -103,8 +103,10 @@ export async function drainPlan(asking: Asking<"GET /services/drain-plan">): Pro
       moves.set(id, withRoom(check, move, room));
   }
   const lacking = lackingIn(check, moves);
+  const preempting = [...moves].flatMap(([id, it]) => (it.preemption ? id : []));
+  const wantFree = [...lacking, ...lackingFree, ...preempting];
   for (const [id, move] of moves) {
-    const rivals = move.preemption?.isShared === false ? lacking : [...lacking, ...lackingFree];
+    const rivals = move.preemption?.isShared === false ? lacking : wantFree;
     moves.set(id, { ...move, hasRival: move.hasRival || rivals.some((other) => other !== id) });
   }
   return plan();
@@ -129,7 +131,7 @@ function crowdedOut(check: FitCheck, moves: ReadonlyMap<string, Move>): readonly
     const { sites } = check.placeWithFleets(needs, count, { excluded: new Set(avoided), peers });
     taken.push(...sites);
     for (const { agentId } of sites) check.allocate(agentId, sizeOf(move));
-    if (sites.length < count && !move.hasFleet) lacking.push([id, move]);
+    if (sites.length < count) lacking.push([id, move]);
   }
   return lacking;
 }
@@ -139,9 +141,9 @@ function shareOf({ survey }: FitCheck, { definition }: Replicas): number {
   return survey.roles.find(({ name }) => name === team)?.rimrock.share ?? 0;
 }
 
-/** The services that have quota, and could place more instances if the other agents were empty. */
+/** The services within their limits that could place more if the other agents were empty. */
 function lackingIn(check: FitCheck, moves: ReadonlyMap<string, Move>): readonly string[] {
-  const lacks = (it: Move) => !it.quota && countOnEmpty(check, it) > it.placed;
+  const lacks = (it: Move) => (it.quota ? it.lacksHeadroom : countOnEmpty(check, it) > it.placed);
   return [...moves].flatMap(([id, it]) => (lacks(it) ? id : []));
 }
 
@@ -308,11 +310,10 @@ function moveOf(
   const author = state.services.get(spec.id)?.author;
   const needs = author ? needsFor(author, needsOf(spec)) : needsOf(spec);
   const { sites } = check.placeWithFleets(needs, here.length, { excluded, peers });
-  const hasFleet = check.fleetFor(needs, 1) !== undefined;
   const stopsFirst = forbidsOverlap(spec, here.length + elsewhere.length);
+  const atLimit = stopsFirst ? undefined : check.quota.shortage(spec.role, amountsOf(spec, 1));
   const quota =
-    (stopsFirst ? undefined : check.quota.shortage(spec.role, amountsOf(spec, 1))) ??
-    check.shortOfHeadroom(needs, sites.length, { growth: stopsFirst ? 0 : 1, drained });
+    atLimit ?? check.shortOfHeadroom(needs, sites.length, { growth: stopsFirst ? 0 : 1, drained });
   // Without quota, its instances leave that room to the services that follow.
   for (const { agentId } of quota ? [] : sites)
     check.allocate(agentId, amountsOf(spec, 1), spec.role);
@@ -328,7 +329,7 @@ function moveOf(
     agentIds,
     placed: sites.length,
     meetsHolds: check.meetsHolds(sites),
-    hasFleet,
     quota,
+    lacksHeadroom: quota !== atLimit,
   };
 }

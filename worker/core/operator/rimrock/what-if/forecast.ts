@@ -6,6 +6,7 @@
 import { builtInOfPrincipal } from "../../../../api/built-ins.ts";
 import type { ExecutorId, FrameworkId } from "../../../../protocol/ids.ts";
 import type * as rimrock from "../../../../protocol/rimrock/operator.ts";
+import { add, common } from "../../../../resources/algebra.ts";
 import { defined } from "../../../../std/assert.ts";
 import { prng } from "../../../../std/prng.ts";
 import { Entitlement, type Members, membersOf } from "../../../claim/candidates.ts";
@@ -19,9 +20,11 @@ import { countIn } from "../../../claim/team-choice.ts";
 import { isOwed } from "../../../facts/claim.ts";
 import { noticeOf, outranks } from "../../../facts/role.ts";
 import { holdsResources } from "../../../facts/task.ts";
-import { runningOn, runsUnder } from "../../../offer/loan.ts";
+import { resourcesOf, runningOn, runsUnder } from "../../../offer/loan.ts";
+import { isOrdinary } from "../../../offer/offer.ts";
 import { unitsIn } from "../../../preemption/units.ts";
 import { type AskedClaim, CLAIM_AGENTS_MAX } from "../../../request/validate.ts";
+import type { Opening } from "../../../state/claim-agenda.ts";
 import type { ClaimRow } from "../../../state/claim-rows.ts";
 import type { TableName, TaskRow } from "../../../state/rows.ts";
 import { type MasterState, newSeq } from "../../../state/state.ts";
@@ -243,10 +246,29 @@ function chooseFree(turn: Turn, claim: ClaimRow, queue: readonly ClaimRow[]): Ch
   state.claims.ranks = new Map(last.map((it, at) => [keyOf.claim(it), at]));
   state.claims.passed = new Set();
   const places = new Map<string, number>();
-  for (const { agentId, count } of bestOf(openingsBy(turn, claim, nowMs), claim.count))
+  const open = openingsBy(turn, claim, nowMs);
+  for (const { agentId, count } of bestOf(
+    open.length > 0 ? open : unheld(turn, claim),
+    claim.count,
+  ))
     places.set(agentId, (places.get(agentId) ?? 0) + count);
   const choice = { places, victims: [] };
   return places.size > 0 && isChoiceCovered(state, claim, choice) ? choice : undefined;
+}
+
+/** Free room that holds want, but lack the quota for. What the rehearsal frees may go to others. */
+function unheld({ state, nowMs }: Turn, claim: ClaimRow): readonly Opening[] {
+  const { allocation, changes, claims, index, tables } = state;
+  if (changes.some(({ table }) => table === "task")) return [];
+  const fitter = new Fitter(state, claim);
+  return [...claims.capped].flatMap((agentId) => {
+    const agent = tables.agent.get(agentId);
+    if (!agent || !fitter.mayHold(agent, nowMs)) return [];
+    const offered = resourcesOf(index.offersOfAgent(agentId).filter(isOrdinary));
+    const free = add(allocation.free(agent) ?? [], offered);
+    const count = fitter.instancesIn(common(free, fitter.usableOf(agent)));
+    return count > 0 ? { agentId, count, readyMs: 0, score: 0 } : [];
+  });
 }
 
 /** What later claims hold is room for this one, and if it may preempt, what `passed` hold. */
@@ -266,8 +288,15 @@ function chooseInQueue(
   };
   const at = queue.findIndex(({ seq }) => seq === claim.seq);
   const later = at < 0 ? [] : queue.slice(at + 1);
-  const choice = chooseBeside([]) ?? inVictimsRoom(state, later, chooseBeside);
-  if (!choice || !isChoiceCovered(state, claim, choice)) return undefined;
+  const chooseCovered = (): Chosen | undefined => {
+    const chosen = chooseBeside([]) ?? inVictimsRoom(state, later, chooseBeside);
+    return chosen && isChoiceCovered(state, claim, chosen) ? chosen : undefined;
+  };
+  // The holds of later claims give up their quota too, unless those are preempting.
+  const waiting = later.filter((it) => !state.index.hasVictims(keyOf.claim(it)));
+  const mayYield = state.allocation.hasQuota() && waiting.length > 0;
+  const choice = chooseCovered() ?? (mayYield && withoutHolds(state, waiting, chooseCovered));
+  if (!choice) return undefined;
   return choice.victims.length === 0 || canReserve(state, claim) ? choice : undefined;
 }
 
@@ -277,18 +306,26 @@ function inVictimsRoom(
   later: readonly ClaimRow[],
   chooseBeside: (known: readonly TaskRow[]) => Chosen | undefined,
 ): Chosen | undefined {
-  const { index, tables } = state;
+  const { index } = state;
   const known = index.victims().filter(holdsResources);
   if (known.length === 0) return undefined;
+  const preempting = later.filter((it) => index.hasVictims(keyOf.claim(it)));
+  return withoutHolds(state, preempting, () => {
+    const collected = chooseBeside([]);
+    const choice = collected ? undefined : chooseBeside(known);
+    if (choice === undefined) return collected;
+    const stopping = unitsIn(known.filter(({ agentId }) => choice.places.has(agentId)));
+    return { ...choice, stopping: stopping.map((it) => membersOf(state, it)) };
+  });
+}
+
+function withoutHolds<T>(state: MasterState, claims: readonly ClaimRow[], read: () => T): T {
   const mark = state.changes.length;
-  for (const key of later.map(keyOf.claim).filter((it) => index.hasVictims(it)))
-    for (const hold of index.holdsOfClaim(key)) tables.hold.delete(keyOf.hold(hold));
-  const collected = chooseBeside([]);
-  const choice = collected ? undefined : chooseBeside(known);
+  for (const hold of claims.flatMap((it) => state.index.holdsOfClaim(keyOf.claim(it))))
+    state.tables.hold.delete(keyOf.hold(hold));
+  const result = read();
   undoFrom(state, mark);
-  if (choice === undefined) return collected;
-  const stopping = unitsIn(known.filter(({ agentId }) => choice.places.has(agentId)));
-  return { ...choice, stopping: stopping.map((it) => membersOf(state, it)) };
+  return result;
 }
 
 function remove({ tables }: MasterState, { members, executors, kept }: Members): void {
