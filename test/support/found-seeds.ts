@@ -331,6 +331,9 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 239282, bug: "a fleet stopped a machine that its lagging list had never shown" },
     { seed: 239370, bug: "a lagging person found no room behind a hold that lost every contest" },
     { seed: 241264, bug: "a subrole took back the room of its last victim, in a loop" },
+    { seed: 241977, bug: "an urgent subrole emptied a hold whose quota was set aside" },
+    { seed: 242059, bug: "the order of the queue and a catch-up changed each other without end" },
+    { seed: 242193, bug: "the judge objected to the end of a canceled move" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },

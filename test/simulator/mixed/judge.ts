@@ -5,11 +5,9 @@ import { borrowedIn, judgeDeadlines, judgeUpdates } from "./deploys.ts";
 import { amountOf, Moment, type Placed, slotsFor, unitOf } from "./moment.ts";
 import { judgePlans, judgeRetirements } from "./plans.ts";
 import {
-  judgeLoops,
   judgeRights,
   judgeServices,
   judgeShares,
-  judgeVictims,
   judgeWaits,
   type Moments,
   STEP_SECONDS,
@@ -28,6 +26,7 @@ import {
   type Work,
 } from "./scenario.ts";
 import { judgeLeaks, judgeSpending } from "./spending.ts";
+import { judgeLoops, judgeVictims } from "./victims.ts";
 
 /** By then, every report has noticed a change. */
 const REPORT_SECONDS = 180;

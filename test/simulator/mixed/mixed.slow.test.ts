@@ -46,12 +46,19 @@ test.each([
   [302884, "the part of a guarantee that a replacement uses"],
   [302899, "the room that its team's job has collected"],
   [302529, "the room that a guarantee keeps free"],
+  [311034, "the free room that a hold lacks the quota for"],
+  [311288, "the quota that a later claim's hold gives up"],
+  [311712, "that either service may get the last free room"],
 ])("a plan on a cluster with quotas counts (seed %i) %s", async (seed) => {
   expect(judge(await play(generate(seed, THEMES.quotas)))).toEqual([]);
 });
 
 test("a gang keeps its second notice beside spare work within a guarantee", async () => {
   expect(judge(await play(generate(302985, THEMES.quotas)))).toEqual([]);
+});
+
+test("a gang preempts if a guarantee leaves spare work's room for only one member", async () => {
+  expect(judge(await play(generate(311642, THEMES.quotas)))).toEqual([]);
 });
 
 test("a claim without quota does not move to the room of a gang's first victim", async () => {

@@ -173,15 +173,20 @@ export function gainsByEvicting(turn: Turn, claim: ClaimRow, agentId: AgentId): 
   if ((state.claims.starts.get(key) ?? Infinity) <= nowMs || state.index.hasVictims(key))
     return false;
   if (stayingUnits(state, agentId).length === 0 || keepsDeclining(turn, claim)) return false;
-  if (hasQuotaByEvicting(state, claim, agentId)) return true;
+  if (hasQuotaByEvicting(state, claim, [agentId])) return true;
   // The quota may be freed on another agent, which changes nothing on this one.
   moveWithQuota(state, key, agentId);
   return false;
 }
 
-/** Whether the agent has spare work, without which the claim has quota for an instance. */
-export function hasQuotaByEvicting(state: MasterState, claim: ClaimRow, agentId: AgentId): boolean {
-  const victims = stayingUnits(state, agentId);
+/** Whether the agents have spare work, without which the claim has quota for an instance. */
+export function hasQuotaByEvicting(
+  state: MasterState,
+  claim: ClaimRow,
+  agentIds: readonly AgentId[],
+): boolean {
+  state.claims.work -= agentIds.length;
+  const victims = agentIds.flatMap((id) => stayingUnits(state, id));
   return victims.length > 0 && isCoveredByQuota(state, claim, { count: 1, victims, horizon });
 }
 

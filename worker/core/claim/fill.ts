@@ -27,7 +27,7 @@ import { Fitter, holdsInOrder, type Occupant, occupantsOf, without } from "./ope
 import { HOLD_WORK } from "./place.ts";
 import { release, STALL_MS, updatePlan } from "./plans.ts";
 import { allowedGrowth, withinLimit } from "./quota.ts";
-import { asClaimant } from "./set-aside.ts";
+import { asClaimant, leavesSetAside } from "./set-aside.ts";
 
 /** What an agent without holds costs, in the allocator's steps. */
 const EMPTY_WORK = 10;
@@ -118,8 +118,11 @@ function grow(
   if (isEmpty(lacking)) return;
   const key = claimKey(hold.frameworkId, hold.claimId);
   const claim = defined(state.tables.claim.get(key), "a hold has its claim");
+  // What such a claim gives up would only be set aside for it again, so neither would start.
+  const spares = (other: string): boolean =>
+    state.tables.plan.get(other)?.setAside !== undefined && leavesSetAside(state, claim, other);
   const withinLedger = (): Resources => {
-    const metered = allowedGrowth(turn, { role: hold.role, growth: lacking }, exhausted);
+    const metered = allowedGrowth(turn, { role: hold.role, growth: lacking, spares }, exhausted);
     return allocationOf(state).withinGpuLimit({ ...hold, resources: metered });
   };
   const withinQuota = (): Resources =>

@@ -1,6 +1,7 @@
 /** Evicting spare work gains a claim nothing if the guarantee of the work's team keeps its room. */
 
 import { meteredIn, quantityOf } from "../../resources/quantities.ts";
+import type { Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { groupBy } from "../../std/groups.ts";
 import { allocationOf } from "../allocator/allocation.ts";
@@ -11,6 +12,9 @@ import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import { borrowedBy } from "./borrowed.ts";
+
+/** These are read for each agent with spare work that a guarantee may protect. */
+const HOLDS_READ = 16;
 
 /**
  * The spare tasks on the agent for which the claim must wait as for ordinary ones. Holds and offers
@@ -33,7 +37,8 @@ export function guaranteedSpareOn(
       if (guarantee === 0) continue;
       const usedBy = (rows: readonly TaskRow[]): number =>
         quantityOf(meteredIn(rows.flatMap(({ resources }) => resources)), kind);
-      let left = Math.max(0, allocation.roleUse().usedBy(team, kind) - guarantee);
+      const evicted = claim.together ? evictedBefore(state, claim, { agent, team, kind }) : 0;
+      let left = Math.max(0, allocation.roleUse().usedBy(team, kind) - guarantee - evicted);
       if (left >= usedBy(spare)) continue;
       // Unused room on other agents can stand in for the guarantee.
       const unusedHere = quantityOf(meteredIn(agent.total), kind) - usedBy(tasks);
@@ -47,6 +52,27 @@ export function guaranteedSpareOn(
       }
     }
   return found;
+}
+
+/** What a gang's holds on older agents take of the team's spare work. All must go at once. */
+function evictedBefore(
+  { claims, index, tables }: MasterState,
+  claim: ClaimRow,
+  { agent, team, kind }: { readonly agent: AgentRow; readonly team: string; readonly kind: string },
+): number {
+  const amountIn = (rows: readonly { readonly resources: Resources }[]): number =>
+    quantityOf(meteredIn(rows.flatMap(({ resources }) => resources)), kind);
+  const holds = index.holdsOfClaim(keyOf.claim(claim)).slice(0, HOLDS_READ);
+  claims.work -= holds.length;
+  return holds.reduce((sum, { agentId, wanted }) => {
+    const other = tables.agent.get(agentId);
+    if (other === undefined || other.seq >= agent.seq) return sum;
+    const tasks = index.tasksOfAgent(agentId).filter(holdsResources);
+    const lacking =
+      amountIn([{ resources: wanted }, ...tasks]) - amountIn([{ resources: other.total }]);
+    const spare = amountIn(tasks.filter((it) => isSpareWork(it) && topRole(it.role) === team));
+    return sum + Math.max(0, Math.min(lacking, spare));
+  }, 0);
 }
 
 /** What a claim's first victims have freed is its own, and does not replace its other victims. */

@@ -193,7 +193,7 @@ export function retryMoves(state: MasterState): void {
     claims.work -= (tables.hold.size + tables.offer.size) >> 2;
     const hasQuota = (it: ClaimRow): boolean =>
       isCoveredByQuota(state, it, { count: unitOf(it), horizon: "NOW" }) ||
-      [...agentIds].some((agentId) => hasQuotaByEvicting(state, it, agentId));
+      hasQuotaByEvicting(state, it, [...agentIds]);
     if (claim && !hasQuota(claim)) continue;
     claims.toMoveWithQuota.delete(key);
     for (const agentId of claim ? agentIds : []) claims.toMoveTo.add(agentId);

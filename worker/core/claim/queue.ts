@@ -184,9 +184,12 @@ function leaderTest(
 }
 
 function withPrecedence({ claims, tables }: MasterState, queue: Entry[]): readonly ClaimRow[] {
-  const hasFollowedPast = (claim: ClaimRow, client: string): boolean =>
-    tables.plan.get(keyOf.claim(claim))?.catchUp?.leader !== undefined &&
-    claims.precedences.get(keyOf.claim(claim))?.ahead.has(client) === false;
+  const lagsAndHasPassed = ({ claim }: Entry, client: string): boolean => {
+    const { cause, leader } = tables.plan.get(keyOf.claim(claim))?.catchUp ?? {};
+    const { ahead } = claims.precedences.get(keyOf.claim(claim)) ?? {};
+    // The other causes follow from the order, which therefore must not depend on them.
+    return cause === "MORE" && leader !== undefined && ahead?.has(client) === false;
+  };
   // The earliest precedence moves last, and so ends up first.
   for (const [key, { ahead }] of [...claims.precedences].reverse()) {
     const claim = tables.claim.get(key);
@@ -197,13 +200,15 @@ function withPrecedence({ claims, tables }: MasterState, queue: Entry[]): readon
     for (let at = from - 1; at >= 0; at--) {
       const other = queue[at] ?? own;
       if (isInEarlierTier(queue, other, own)) break;
-      // In front of a lagging person, it would only lose each contest to the leading colleague.
-      if (ahead.has(other.client) && hasFollowedPast(other.claim, own.client)) break;
       // A claim of its own client may have passed it on the way past another client's.
       const lead = own.passesOwn - other.passesOwn || other.claim.position - own.claim.position;
       if (other.client === own.client ? lead > 0 : !ahead.has(other.client)) to = at;
     }
-    queue.splice(to, 0, ...queue.splice(from, 1));
+    if (to === from) continue;
+    const passed = queue.splice(to, from - to + 1).slice(0, -1);
+    // Behind this claim, one that catches up would have no room, and its leader win each contest.
+    const staying = passed.filter((it) => ahead.has(it.client) && lagsAndHasPassed(it, own.client));
+    queue.splice(to, 0, ...staying, own, ...passed.filter((it) => !staying.includes(it)));
   }
   return queue.map(({ claim }) => claim);
 }

@@ -19,7 +19,7 @@ import { holdsResources, isEndless } from "../facts/task.ts";
 import { isOrdinary, rescindOffer } from "../offer/offer.ts";
 import type { ClaimObstacle, ClaimRow, HoldRow, KeptBack } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { keyOf } from "../state/tables.ts";
+import { claimKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { hasFinishing } from "./blockers.ts";
 import { borrowedBy } from "./borrowed.ts";
@@ -233,13 +233,20 @@ function guaranteesAgainst(state: MasterState, role: string, kind: string): Map<
   return guarantees;
 }
 
+interface Growth {
+  readonly role: string;
+  readonly growth: Resources;
+  /** Whether a less urgent subrole's claim with this key keeps its holds. */
+  readonly spares?: (key: string) => boolean;
+}
+
 /**
  * The part of `growth` that quota lets a hold take. Rescinds ordinary offers that use up the quota.
  * `exhausted` remembers where that was in vain, to search all offers only once.
  */
 export function allowedGrowth(
   turn: Turn,
-  { role, growth }: { readonly role: string; readonly growth: Resources },
+  { role, growth, spares }: Growth,
   exhausted: Set<string>,
 ): Resources {
   const quota = allocationOf(turn.state).quota();
@@ -268,6 +275,7 @@ export function allowedGrowth(
     for (const hold of quota.leftOf(top, kind) < wanted ? turn.state.tables.hold.rows() : []) {
       const isBeaten = topRole(hold.role) === top && outranks(turn.state, role, hold.role);
       if (!isBeaten || allowed() >= wanted || !(name in meteredIn(hold.resources))) continue;
+      if (spares?.(claimKey(hold.frameworkId, hold.claimId))) continue;
       turn.state.tables.hold.put({ ...hold, resources: [] });
       turn.state.claims.capped.add(hold.agentId);
     }

@@ -9,6 +9,7 @@ import {
 } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import type { ClaimRow, HoldRow, Preemption } from "../state/claim-rows.ts";
+import { preemptorOf } from "../state/index.ts";
 import type { Client, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
@@ -54,8 +55,10 @@ export function isOwed({ tables, index, claims }: MasterState, key: string): boo
   if (claims.starts.get(key) !== undefined) return true;
   if (tables.claim.get(key)?.together) return false;
   // The queue is ordered between the last victim's end and the filling of its hold.
+  const isVictim = (it: TaskRow): boolean => it.preemption !== undefined && preemptorOf(it) === key;
   const isDue = ({ agentId }: HoldRow): boolean =>
-    index.hasVictims(key) || claims.toFillNow.has(agentId);
+    index.hasVictims(key) ||
+    (claims.toFillNow.has(agentId) && index.tasksOfAgent(agentId).some(isVictim));
   return index.holdsOfClaim(key).some((it) => it.readyMs === 0 || (it.readyMs && isDue(it)));
 }
 
