@@ -29,7 +29,7 @@ test("a runner's report is sent again without the field that an older master rej
       : Response.json({ start: [], stop: [] });
   };
   const report = { name: "cloud", max: 1, resources: "cpus:1", listed: ["a"], assumed: ["a"] };
-  const { fleets } = new Operator({ url: "http://master.test", fetch });
+  const { fleets } = new Operator({ master: "http://master.test", fetch });
   expect(await fleets.sync([report])).toEqual({ start: [], stop: [] });
   expect(JSON.parse(bodies[1]).fleets[0].listed).toEqual(["a"]);
 });
