@@ -22,14 +22,14 @@ test("a fleet that does not report its terms takes only work with GPUs if it has
 
 test("a runner's report is sent again without the field that an older master rejects", async () => {
   const bodies = [];
-  const fetch = async (...request) => {
-    bodies.push(await new Request(...request).text());
+  const send = async (request) => {
+    bodies.push(await request.text());
     return bodies.at(-1).includes("assumed")
       ? new Response("Fleet cloud has the unknown field 'assumed'.", { status: 400 })
       : Response.json({ start: [], stop: [] });
   };
   const report = { name: "cloud", max: 1, resources: "cpus:1", listed: ["a"], assumed: ["a"] };
-  const { fleets } = new Operator({ master: "http://master.test", fetch });
+  const { fleets } = new Operator({ master: "http://master.test", transport: { send } });
   expect(await fleets.sync([report])).toEqual({ start: [], stop: [] });
   expect(JSON.parse(bodies[1]).fleets[0].listed).toEqual(["a"]);
 });

@@ -1,7 +1,14 @@
 /** The judges of plans. A plan holds until something happens that it could not know. */
 import { Moment, type Placed } from "./moment.ts";
 import type { Moments } from "./progress.ts";
-import { type Action, type History, isCrashing, isService, type Work } from "./scenario.ts";
+import {
+  type Action,
+  type History,
+  isCrashing,
+  isService,
+  type Task,
+  type Work,
+} from "./scenario.ts";
 
 /** For the wait before stopping first, a proof, a drain of requests and a kill. */
 const ROUND_SECONDS = 75;
@@ -34,12 +41,12 @@ export function aftermathOf(history: History, action: Action, work: Work) {
   if (until <= at || !before.isCalm() || history.fleets.length > 0 || before.notice(work)) return;
   const end = new Moment(history, until - 0.1);
   const started = end.started(work).filter((it) => it.start >= at);
-  const victims = killed.filter(
-    (task) =>
-      !task.spare &&
-      started.some((it) => it.machine === task.machine && Math.abs(it.start - task.end) < 2),
-  );
+  const victims = killed.filter((task) => !task.spare && started.some((it) => follows(it, task)));
   return { before, end, started, victims, killed: killed.filter((it) => it.end < until) };
+}
+
+function follows({ machine, start }: Task, victim: Task): boolean {
+  return machine === victim.machine && Math.abs(start - victim.end) < 2;
 }
 
 /** An update or a drain finishes, waits, stops instances first and preempts as its plan says. */
@@ -88,7 +95,11 @@ function* surprisesOf(history: History, action: Action, work: Work) {
   if (isDue && !isDone) yield `did not finish, with ${started.length} new tasks ${when}`;
   if (isDone && says(/before (its|their) successor/) && fewest === count)
     yield `stopped nothing first ${when}`;
-  if (isDone && says(/preempts/) && killed.length === 0) yield `preempted nothing ${when}`;
+  // Its victims may be instances of the drain's other services.
+  const isEvicted = (it: Task) =>
+    it.state === "killed" && it.name !== work.name && started.some((own) => follows(own, it));
+  if (isDone && says(/preempts/) && killed.length === 0 && !history.tasks.some(isEvicted))
+    yield `preempted nothing ${when}`;
   // The services of one drain share the room of their victims.
   const isAnnounced = texts.some((it) => /preempts|may preempt/.test(it));
   // Another service's update may have given the notice before the action.

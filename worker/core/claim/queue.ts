@@ -322,6 +322,7 @@ function firstClaims(
         (!fitting ||
           staysBeside(claim, fitting) ||
           mayStartNow(claim, fitting) ||
+          hasRightToNewRoom(state, claim) ||
           lagging.has(keyOf.claim(claim)));
       if (!isNext && !(entitled.size > 0 && entitled.has(keyOf.claim(claim)))) continue;
       firsts.push(claim);
