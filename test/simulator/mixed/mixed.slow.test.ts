@@ -50,6 +50,7 @@ test.each([
   [311288, "the quota that a later claim's hold gives up"],
   [311945, "that a replacement goes before its team's waiting update"],
   [312363, "victims among the drain's other services"],
+  [312957, "the room that a contest may take from a hold"],
   [311712, "that either service may get the last free room"],
 ])("a plan on a cluster with quotas counts (seed %i) %s", async (seed) => {
   expect(judge(await play(generate(seed, THEMES.quotas)))).toEqual([]);

@@ -315,6 +315,7 @@ export interface WhatIfRoom {
   readonly victim_count: number;
   readonly notice_seconds: number;
   readonly wait_seconds?: number;
+  readonly is_contested?: boolean;
 }
 
 /** `rimrock.operator.WhatIfRole` */

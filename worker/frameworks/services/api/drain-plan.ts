@@ -56,6 +56,8 @@ interface Move {
   readonly hasRival?: boolean;
   /** The master has found room only on agents that together break a constraint. */
   readonly mayLoseToHolds?: boolean;
+  /** As in `Room`. */
+  readonly isContested?: boolean;
 }
 
 interface Split {
@@ -100,7 +102,7 @@ export async function drainPlan(asking: Asking<"GET /services/drain-plan">): Pro
     const room = rooms.get(demands.get(id));
     // The forecast's last room may be cut short if others are missing.
     if (room && (isShort(move) || (move.meetsHolds && rooms.size === moves.size)))
-      moves.set(id, withRoom(check, move, room));
+      moves.set(id, { ...withRoom(check, move, room), isContested: room.isContested });
   }
   const lacking = lackingIn(check, moves);
   const preempting = [...moves].flatMap(([id, it]) => (it.preemption ? id : []));
@@ -187,8 +189,11 @@ function withForecast(service: DrainedService, move: Move | undefined): DrainedS
   const doubt = hasRival
     ? "others of this drain need room too"
     : mayLoseToHolds && "waiting work holds some of it";
-  const after =
-    doubt && move && !isShort(move) ? ` The service may not get that room, because ${doubt}.` : "";
+  const ifShort = move?.isContested
+    ? " Waiting work holds more, and the service may or may not get that room."
+    : "";
+  const ifFitting = doubt ? ` The service may not get that room, because ${doubt}.` : "";
+  const after = move && isShort(move) ? ifShort : ifFitting;
   return {
     ...service,
     message: before + service.message + after,

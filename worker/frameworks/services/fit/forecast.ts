@@ -33,6 +33,8 @@ export interface Room {
   readonly agents: readonly string[];
   /** Undefined if the room is free. */
   readonly preemption: Preemption | undefined;
+  /** Further instances may win room that is held for other work. */
+  readonly isContested: boolean;
 }
 
 export interface Preemption {
@@ -83,7 +85,7 @@ export async function forecast(
       const [noticeMs, waitMs] = [notice_seconds * 1_000, wait_seconds * 1_000];
       const isFree = victim_count === 0 && noticeMs + waitMs === 0;
       const preemption = isFree ? undefined : { noticeMs, waitMs, isShared: victim_count === 0 };
-      rooms.set(asked[at]?.demand, { agents, preemption });
+      rooms.set(asked[at]?.demand, { agents, preemption, isContested: room.is_contested === true });
     }
   } catch (error) {
     // An older master rejects the question, and so does a very large cluster.

@@ -8,10 +8,12 @@ import type { ExecutorId, FrameworkId } from "../../../../protocol/ids.ts";
 import type * as rimrock from "../../../../protocol/rimrock/operator.ts";
 import { add, common } from "../../../../resources/algebra.ts";
 import { defined } from "../../../../std/assert.ts";
+import { groupsOf } from "../../../../std/groups.ts";
 import { prng } from "../../../../std/prng.ts";
 import { Entitlement, type Members, membersOf } from "../../../claim/candidates.ts";
 import { choose } from "../../../claim/choice.ts";
-import { bestOf, Fitter } from "../../../claim/openings.ts";
+import { bestOf, claimKeyOf, Fitter } from "../../../claim/openings.ts";
+import { clientsAhead, ORDER_WORK } from "../../../claim/precedence.ts";
 import { QUEUE_WORK, queueOf, readPositions } from "../../../claim/queue.ts";
 import { isChoiceCovered } from "../../../claim/quota-victims.ts";
 import { canReserve } from "../../../claim/reserving.ts";
@@ -25,10 +27,10 @@ import { isOrdinary } from "../../../offer/offer.ts";
 import { unitsIn } from "../../../preemption/units.ts";
 import { type AskedClaim, CLAIM_AGENTS_MAX } from "../../../request/validate.ts";
 import type { Opening } from "../../../state/claim-agenda.ts";
-import type { ClaimRow } from "../../../state/claim-rows.ts";
+import type { ClaimRow, HoldRow } from "../../../state/claim-rows.ts";
 import type { TableName, TaskRow } from "../../../state/rows.ts";
 import { type MasterState, newSeq } from "../../../state/state.ts";
-import { claimKey, keyOf, taskKey } from "../../../state/tables.ts";
+import { claimKey, clientKey, keyOf, taskKey } from "../../../state/tables.ts";
 import type { Turn } from "../../../state/turn.ts";
 
 /** In the allocator's steps. The wishes that it does not reach get no forecast. */
@@ -98,8 +100,33 @@ export function forecast(
     reached.push(progress);
   }
   if (lasting.length > 1) advanceAfterNotices(turn, lasting);
+  const contested = reached.filter((it) => mayWinContest(turn, it));
   undoFrom(state, 0);
-  return reached.map((it) => roomOf(state, it));
+  return reached.map((it) => ({
+    ...roomOf(state, it),
+    ...(contested.includes(it) && { is_contested: true }),
+  }));
+}
+
+/** Whether it lacks room that a contest could take from holds. Nothing tells if one will open. */
+function mayWinContest({ state, nowMs, random }: Turn, { claim, agents }: Progress): boolean {
+  if (agents.length === claim.count) return false;
+  const { allocation, claims, tables } = state;
+  const fitter = new Fitter(state, claim);
+  const mayLose = (hold: HoldRow): boolean => {
+    const holder = tables.claim.get(claimKeyOf(hold));
+    if (holder === undefined || claims.work <= 0) return false;
+    claims.work -= ORDER_WORK * tables.framework.size;
+    const ahead = clientsAhead(state, holder, random, hold.agentId);
+    return ahead.some((it) => clientKey(it) === clientKey(claim));
+  };
+  return groupsOf(tables.hold.rows(), ({ agentId }) => agentId).some((holds) => {
+    const agent = tables.agent.get(holds[0]?.agentId ?? "");
+    if (!agent || !fitter.mayHold(agent, nowMs)) return false;
+    const fitsWith = (lost: readonly HoldRow[]): boolean =>
+      fitter.instancesIn(add(allocation.free(agent) ?? [], resourcesOf(lost))) > 0;
+    return !fitsWith([]) && fitsWith(holds) && fitsWith(holds.filter(mayLose));
+  });
 }
 
 /** Its holds would count toward their teams' shares, and its free room toward guarantees. */
