@@ -334,6 +334,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 241977, bug: "an urgent subrole emptied a hold whose quota was set aside" },
     { seed: 242059, bug: "the order of the queue and a catch-up changed each other without end" },
     { seed: 242193, bug: "the judge objected to the end of a canceled move" },
+    { seed: 245173, bug: "a hold without quota kept a victim's room from a teammate that had it" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },

@@ -22,9 +22,9 @@ import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import { quotaVictimsOf } from "./early-room.ts";
 import { hasQuotaByEvicting } from "./evict.ts";
-import { Fitter, without } from "./openings.ts";
+import { claimKeyOf, Fitter, without } from "./openings.ts";
 import { instancesOf } from "./place.ts";
-import { yieldsQuota } from "./quota.ts";
+import { isOwedFirst, yieldsQuota } from "./quota.ts";
 import { isCoveredByQuota, leftByLimit } from "./quota-victims.ts";
 import { holdersOf } from "./slots.ts";
 
@@ -43,10 +43,13 @@ export function reachableOf(
 ): Resources {
   const { tables, index } = state;
   const team = topRole(hold.role);
-  const ofTeam = later.filter(({ role }) => topRole(role) === team);
-  const limits = tables.role.get(team)?.quota?.limits ?? {};
-  if (ofTeam.length === later.length || Object.keys(limits).length === 0) return room;
-  const key = claimKey(hold.frameworkId, hold.claimId);
+  if (Object.keys(tables.role.get(team)?.quota?.limits ?? {}).length === 0) return room;
+  const key = claimKeyOf(hold);
+  // A teammate that has preempted gets its quota first, even if it is later in the queue.
+  const ofTeam = later.filter(
+    (it) => topRole(it.role) === team && !isOwedFirst(state, claimKeyOf(it), key),
+  );
+  if (ofTeam.length === later.length) return room;
   const claim = tables.claim.get(key);
   if (claim === undefined || contains(hold.resources, room)) return room;
   state.claims.work -= tables.hold.size;

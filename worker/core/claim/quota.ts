@@ -56,7 +56,7 @@ export function isBefore(state: MasterState, key: string, other: string): boolea
 }
 
 /** Within a team, only a higher priority takes the quota for which tasks are being stopped. */
-function isOwedFirst(state: MasterState, key: string, other: string): boolean {
+export function isOwedFirst(state: MasterState, key: string, other: string): boolean {
   if (!isOwed(state, key) || isOwed(state, other)) return false;
   const [own = "", others = ""] = [key, other].map((it) => state.tables.claim.get(it)?.role);
   return topRole(own) === topRole(others) && !outranks(state, others, own);
