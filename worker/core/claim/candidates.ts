@@ -10,6 +10,7 @@ import {
 } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
+import { hasSpare } from "../../resources/spare.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import { noticeOf, outranks, prioritiesOf } from "../facts/role.ts";
 import { type Holder, holdsResources } from "../facts/task.ts";
@@ -304,4 +305,18 @@ export function spareUnits(state: MasterState, tasks: readonly TaskRow[]): Membe
     members,
     executors: executorsOf(state, members).filter((it) => isSpareExecutor(it, members)),
   }));
+}
+
+/** What runs on the agent's spare CPUs and is not being ended yet, oldest first. */
+export function stayingUnits(state: MasterState, agentId: AgentId): readonly Members[] {
+  const { index } = state;
+  const tasks = index.tasksOfAgent(agentId).filter(holdsResources);
+  const busy = new Set(executorsOf(state, tasks));
+  const idle = index
+    .executorsOfAgent(agentId)
+    .filter((it) => hasSpare(it.resources) && !it.preemption && !busy.has(it));
+  return [
+    ...spareUnits(state, tasks),
+    ...idle.map((it) => ({ role: it.role, members: [], executors: [it] })),
+  ];
 }

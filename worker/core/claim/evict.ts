@@ -14,7 +14,6 @@ import { noteEvictor } from "../allocator/evictors.ts";
 import { askedOf, mostOf } from "../facts/claim.ts";
 import { holdsResources } from "../facts/task.ts";
 import { evictTask, markExecutor } from "../preemption/notices.ts";
-import { executorsOf } from "../preemption/units.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import { preemptorOf } from "../state/index.ts";
@@ -23,7 +22,7 @@ import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
-import { type Members, spareUnits } from "./candidates.ts";
+import { type Members, spareUnits, stayingUnits } from "./candidates.ts";
 import { awaitsMove } from "./contest.ts";
 import { moveWithQuota } from "./hold-quota.ts";
 import { bestOf, countOf, Fitter, without } from "./openings.ts";
@@ -172,22 +171,12 @@ export function gainsByEvicting(turn: Turn, claim: ClaimRow, agentId: AgentId): 
   const key = keyOf.claim(claim);
   if ((state.claims.starts.get(key) ?? Infinity) <= nowMs || state.index.hasVictims(key))
     return false;
-  if (stayingUnits(state, agentId).length === 0 || keepsDeclining(turn, claim)) return false;
-  if (hasQuotaByEvicting(state, claim, [agentId])) return true;
+  const victims = stayingUnits(state, agentId);
+  if (victims.length === 0 || keepsDeclining(turn, claim)) return false;
+  if (isCoveredByQuota(state, claim, { count: 1, victims, horizon })) return true;
   // The quota may be freed on another agent, which changes nothing on this one.
   moveWithQuota(state, key, agentId);
   return false;
-}
-
-/** Whether the agents have spare work, without which the claim has quota for an instance. */
-export function hasQuotaByEvicting(
-  state: MasterState,
-  claim: ClaimRow,
-  agentIds: readonly AgentId[],
-): boolean {
-  state.claims.work -= agentIds.length;
-  const victims = agentIds.flatMap((id) => stayingUnits(state, id));
-  return victims.length > 0 && isCoveredByQuota(state, claim, { count: 1, victims, horizon });
 }
 
 /**
@@ -244,18 +233,4 @@ function chooseOn(
     else room = rest;
   }
   return { instances, victims };
-}
-
-/** What runs on the agent's spare CPUs and is not being ended yet, oldest first. */
-function stayingUnits(state: MasterState, agentId: AgentId): readonly Members[] {
-  const { index } = state;
-  const tasks = index.tasksOfAgent(agentId).filter(holdsResources);
-  const busy = new Set(executorsOf(state, tasks));
-  const idle = index
-    .executorsOfAgent(agentId)
-    .filter((it) => hasSpare(it.resources) && !it.preemption && !busy.has(it));
-  return [
-    ...spareUnits(state, tasks),
-    ...idle.map((it) => ({ role: it.role, members: [], executors: [it] })),
-  ];
 }

@@ -20,8 +20,8 @@ import { preemptorOf } from "../state/index.ts";
 import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
+import { stayingUnits } from "./candidates.ts";
 import { quotaVictimsOf } from "./early-room.ts";
-import { hasQuotaByEvicting } from "./evict.ts";
 import { claimKeyOf, Fitter, without } from "./openings.ts";
 import { instancesOf } from "./place.ts";
 import { isOwedFirst, yieldsQuota } from "./quota.ts";
@@ -201,6 +201,18 @@ export function retryMoves(state: MasterState): void {
     claims.toMoveWithQuota.delete(key);
     for (const agentId of claim ? agentIds : []) claims.toMoveTo.add(agentId);
   }
+}
+
+/** Whether the agents have spare work, without which the claim has quota for an instance. */
+function hasQuotaByEvicting(
+  state: MasterState,
+  claim: ClaimRow,
+  agentIds: readonly AgentId[],
+): boolean {
+  state.claims.work -= agentIds.length;
+  const victims = agentIds.flatMap((id) => stayingUnits(state, id));
+  if (victims.length === 0) return false;
+  return isCoveredByQuota(state, claim, { count: 1, victims, horizon: "IN_ORDER" });
 }
 
 /** Whether a task that `later` started with quota that `claim` lacks would be its next victim. */
