@@ -90,7 +90,8 @@ function* surprisesOf(history: History, action: Action, work: Work) {
   // The services of a drain compete, so its warning is true if any of them stays.
   const stays = (it: Placed) =>
     it.machine === action.machine && it.kind !== "daemon" && isService(it);
-  if (waits && isDone && !end.running.some(stays)) yield `finished ${when}`;
+  if (waits && isDone && !says(/may yet win room/) && !end.running.some(stays))
+    yield `finished ${when}`;
   if (waits) return;
   if (isDue && !isDone) yield `did not finish, with ${started.length} new tasks ${when}`;
   if (isDone && says(/before (its|their) successor/) && fewest === count)

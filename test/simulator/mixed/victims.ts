@@ -86,7 +86,10 @@ function isOnFleet({ fixed }: Moment, { machine }: Placed): boolean {
 /** Whether it was to replace an instance on a fleet's machine, which that fleet has reopened. */
 function isCanceledMove(last: Moment, victim: Placed): boolean {
   const stays = (it: Placed) =>
-    isOnFleet(last, it) && it.start < victim.start && it.end > victim.end;
+    isOnFleet(last, it) &&
+    it.version === victim.version &&
+    it.start < victim.start &&
+    it.end > victim.end;
   const isWarming = victim.waitsFor === "health" && victim.end < victim.start + SLOW.takes;
   return isWarming && last.started(victim).map(last.placed).some(stays);
 }

@@ -6,15 +6,12 @@ import { topRole } from "../../resources/roles.ts";
 import { groupBy } from "../../std/groups.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import { holdsResources } from "../facts/task.ts";
-import type { ClaimRow } from "../state/claim-rows.ts";
+import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { AgentRow, TaskRow } from "../state/rows.ts";
 import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import { borrowedBy } from "./borrowed.ts";
-
-/** These are read for each agent with spare work that a guarantee may protect. */
-const HOLDS_READ = 16;
 
 /**
  * The spare tasks on the agent for which the claim must wait as for ordinary ones. Holds and offers
@@ -37,7 +34,9 @@ export function guaranteedSpareOn(
       if (guarantee === 0) continue;
       const usedBy = (rows: readonly TaskRow[]): number =>
         quantityOf(meteredIn(rows.flatMap(({ resources }) => resources)), kind);
-      const evicted = claim.together ? evictedBefore(state, claim, { agent, team, kind }) : 0;
+      const evicted = claim.together
+        ? evictedBefore(state, claim, { agent, team, kind }, unused)
+        : 0;
       let left = Math.max(0, allocation.roleUse().usedBy(team, kind) - guarantee - evicted);
       if (left >= usedBy(spare)) continue;
       // Unused room on other agents can stand in for the guarantee.
@@ -59,19 +58,25 @@ function evictedBefore(
   { claims, index, tables }: MasterState,
   claim: ClaimRow,
   { agent, team, kind }: { readonly agent: AgentRow; readonly team: string; readonly kind: string },
+  cache: Map<string, number>,
 ): number {
-  const amountIn = (rows: readonly { readonly resources: Resources }[]): number =>
-    quantityOf(meteredIn(rows.flatMap(({ resources }) => resources)), kind);
-  const holds = index.holdsOfClaim(keyOf.claim(claim)).slice(0, HOLDS_READ);
-  claims.work -= holds.length;
-  return holds.reduce((sum, { agentId, wanted }) => {
-    const other = tables.agent.get(agentId);
+  const amountIn = (lists: readonly Resources[]): number =>
+    quantityOf(meteredIn(lists.flat()), kind);
+  const evictedBy = ({ wanted }: HoldRow, { id, total }: AgentRow): number => {
+    const tasks = index.tasksOfAgent(id).filter(holdsResources);
+    const spare = tasks.filter((it) => isSpareWork(it) && topRole(it.role) === team);
+    const lacking = amountIn([wanted, ...tasks.map((it) => it.resources)]) - amountIn([total]);
+    return Math.max(0, Math.min(lacking, amountIn(spare.map((it) => it.resources))));
+  };
+  const holds = index.holdsOfClaim(keyOf.claim(claim));
+  claims.work -= holds.length >> 2;
+  return holds.reduce((sum, hold) => {
+    const other = tables.agent.get(hold.agentId);
     if (other === undefined || other.seq >= agent.seq) return sum;
-    const tasks = index.tasksOfAgent(agentId).filter(holdsResources);
-    const lacking =
-      amountIn([{ resources: wanted }, ...tasks]) - amountIn([{ resources: other.total }]);
-    const spare = amountIn(tasks.filter((it) => isSpareWork(it) && topRole(it.role) === team));
-    return sum + Math.max(0, Math.min(lacking, spare));
+    const key = `${kind} ${team} ${other.id}`;
+    const amount = cache.get(key) ?? evictedBy(hold, other);
+    cache.set(key, amount);
+    return sum + amount;
   }, 0);
 }
 

@@ -187,7 +187,7 @@ function withPrecedence({ claims, tables }: MasterState, queue: Entry[]): readon
   const lagsAndHasPassed = ({ claim }: Entry, client: string): boolean => {
     const { cause, leader } = tables.plan.get(keyOf.claim(claim))?.catchUp ?? {};
     const { ahead } = claims.precedences.get(keyOf.claim(claim)) ?? {};
-    // The other causes follow from the order, which therefore must not depend on them.
+    // The other causes come and go with this move, so it would be made and undone without end.
     return cause === "MORE" && leader !== undefined && ahead?.has(client) === false;
   };
   // The earliest precedence moves last, and so ends up first.
@@ -207,7 +207,10 @@ function withPrecedence({ claims, tables }: MasterState, queue: Entry[]): readon
     if (to === from) continue;
     const passed = queue.splice(to, from - to + 1).slice(0, -1);
     // Behind this claim, one that catches up would have no room, and its leader win each contest.
-    const staying = passed.filter((it) => ahead.has(it.client) && lagsAndHasPassed(it, own.client));
+    const lagging = passed.filter((it) => ahead.has(it.client) && lagsAndHasPassed(it, own.client));
+    const staying = passed.filter((it, at) =>
+      lagging.some((last) => last.client === it.client && at <= passed.indexOf(last)),
+    );
     queue.splice(to, 0, ...staying, own, ...passed.filter((it) => !staying.includes(it)));
   }
   return queue.map(({ claim }) => claim);
@@ -275,7 +278,7 @@ export function readPositions(state: MasterState): void {
 
 /**
  * Of each client's claims with and without GPUs, the first that can ever fit, and the next if that
- * has no room now. The claims that may preempt are all in the queue.
+ * has no room now. The claims that may preempt, or have a right to new room, are in the queue too.
  */
 function firstClaims(
   state: MasterState,
@@ -284,8 +287,8 @@ function firstClaims(
   const { tables, index } = state;
   const { ranks, starts, precedences, entitled, lagging } = state.claims;
   const fitsFreeRoom = freeRoomTest(state);
-  // Spare work yields to every claim, and a gang needs its claim even for free room. Only
-  // `entitled.ts` admits one that could take the room which the first has collected.
+  // Spare work yields to every claim, and a gang needs its claim even for free room. This
+  // admits none that could take the room which the first has collected.
   const mayStartNow = (claim: ClaimRow, first: ClaimRow): boolean =>
     (index.spareKeys.size > 0 || (claim.together === true && fitsFreeRoom(claim))) &&
     reclaimingOf(state, claim, { ignoresHolds: true }) === undefined &&

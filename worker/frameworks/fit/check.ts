@@ -136,7 +136,9 @@ export class FitCheck {
     }: { growth?: number; drained?: ReadonlySet<string | undefined> } = {},
   ): string | undefined {
     // Room on further machines could be enough.
-    if (!this.survey.isComplete || this.fleetFor(needs, 1) !== undefined) return undefined;
+    const accepts = (it: KnownAgent): boolean => this.#takesOne(it, { needs: withoutSize(needs) });
+    if (!this.survey.isComplete || this.fleetRoom.startable({ needs, instances }).some(accepts))
+      return undefined;
     const each = Object.fromEntries(totalScalars(needs));
     let [wanted, free]: [Amounts, Amounts] = [times(each, instances), {}];
     for (const agent of this.#active.values()) {
@@ -317,6 +319,12 @@ export class FitCheck {
       agent.free = plus(agent.free, amountsOn(agent.machine));
   }
 
+  /** Undoes `allocate`, also on a fleet's machine that is not on. */
+  giveBack(agentId: string, amounts: Amounts): void {
+    if (this.#active.has(agentId)) this.allocate(agentId, times(amounts, -1));
+    else this.fleetRoom.giveBack(agentId, amounts);
+  }
+
   /** Negative amounts are freed. Work of `role` uses the role's reservations first. */
   allocate(agentId: string, amounts: Amounts, role?: string): void {
     const agent = this.#active.get(agentId);
@@ -330,6 +338,10 @@ export class FitCheck {
       if (role !== undefined && mayUse(role, to))
         [agent.idle_reserved[to], rest] = [beyond(idle, rest), beyond(rest, idle)];
   }
+}
+
+function withoutSize(needs: Needs): Needs {
+  return { ...needs, parts: needs.parts.map((it) => ({ ...it, scalars: {} })) };
 }
 
 export function withoutCpus(needs: Needs): Needs {

@@ -78,9 +78,13 @@ export class FleetRoom {
     );
   }
 
-  /** Negative amounts give back what was allocated. */
+  giveBack(agentId: string, amounts: Amounts): void {
+    const allocated = this.#allocated.get(agentId);
+    if (allocated) this.#allocated.set(agentId, minus(allocated, amounts));
+  }
+
   allocate(agentId: string, amounts: Amounts): void {
-    if (this.#allocated.has(agentId) || Object.values(amounts).some((it) => it > 0))
+    if (Object.values(amounts).some((it) => it > 0))
       this.#allocated.set(agentId, plus(this.#allocated.get(agentId) ?? {}, amounts));
   }
 

@@ -10,7 +10,6 @@ import type { Site } from "../../../sdk/placement/site.ts";
 import { formatCount, formatNumber } from "../../../std/readable.ts";
 import { needsFor } from "../../core/tenants.ts";
 import { FitCheck } from "../../fit/check.ts";
-import { times } from "../../fit/survey.ts";
 import { parametersOf, required } from "../../route.ts";
 import { wasLastSeenBusy } from "../core/autoscaling/pool-readings.ts";
 import { homeText } from "../core/facts/home.ts";
@@ -120,7 +119,7 @@ function crowdedOut(check: FitCheck, moves: ReadonlyMap<string, Move>): readonly
   if (fitting.length < 2) return [];
   const sizeOf = ({ demand }: Move): Amounts => Object.fromEntries(totalScalars(demand.needs));
   for (const [, it] of fitting)
-    for (const agentId of it.agentIds) check.allocate(agentId, times(sizeOf(it), -1));
+    for (const agentId of it.agentIds) check.giveBack(agentId, sizeOf(it));
   const bySize = (kind: string, a: Move, b: Move) =>
     (sizeOf(a)[kind] ?? 0) - (sizeOf(b)[kind] ?? 0);
   fitting.sort(([, a], [, b]) => bySize("cpus", a, b) || bySize("mem", a, b));
@@ -190,7 +189,7 @@ function withForecast(service: DrainedService, move: Move | undefined): DrainedS
     ? "others of this drain need room too"
     : mayLoseToHolds && "waiting work holds some of it";
   const ifShort = move?.isContested
-    ? " Waiting work holds more, and the service may or may not get that room."
+    ? " The service may yet win room that is held for waiting work."
     : "";
   const ifFitting = doubt ? ` The service may not get that room, because ${doubt}.` : "";
   const after = move && isShort(move) ? ifShort : ifFitting;

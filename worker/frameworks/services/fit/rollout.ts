@@ -133,7 +133,7 @@ export function startOf(
   };
 }
 
-/** All new instances that a rollout starts at once, if they do not fit beside the old ones. */
+/** All new instances that a rollout starts at once, if they may not fit beside the old ones. */
 export function surgeOf(
   state: State,
   check: FitCheck,
@@ -146,12 +146,16 @@ export function surgeOf(
   const { maxCapacity } = rollingBounds(spec, { count: all, isRollBack });
   const count = Math.min(all, maxCapacity - launched);
   if (count <= 1 || launched > all || outdatedOf(state, wish).length === 0) return undefined;
+  const excluded = excludedOf(state, check, spec, needs);
+  const { sites, sentence } = check.placeWithFleets(needs, count, { excluded });
   const lack =
     check.quota.shortage(spec.role, times(scalarsOf(spec), count)) ??
-    check.placeWithFleets(needs, count, { excluded: excludedOf(state, check, spec, needs) })
-      .sentence;
+    check.shortOfHeadroom(needs, count) ??
+    sentence;
   const agents = homeAgentsOf(state, spec);
-  return lack ? { needs, count, agents, reclaims: false, isBrief: true } : undefined;
+  return lack || check.meetsHolds(sites)
+    ? { needs, count, agents, reclaims: false, isBrief: true }
+    : undefined;
 }
 
 function homeAgentsOf(state: State, spec: RunSpec): readonly string[] | undefined {

@@ -12,14 +12,15 @@ import { groupsOf } from "../../../../std/groups.ts";
 import { prng } from "../../../../std/prng.ts";
 import { Entitlement, type Members, membersOf } from "../../../claim/candidates.ts";
 import { choose } from "../../../claim/choice.ts";
+import { creditOf } from "../../../claim/kept-quota.ts";
 import { bestOf, claimKeyOf, Fitter } from "../../../claim/openings.ts";
 import { clientsAhead, ORDER_WORK } from "../../../claim/precedence.ts";
 import { QUEUE_WORK, queueOf, readPositions } from "../../../claim/queue.ts";
-import { isChoiceCovered } from "../../../claim/quota-victims.ts";
+import { isChoiceCovered, leftByLimit } from "../../../claim/quota-victims.ts";
 import { canReserve } from "../../../claim/reserving.ts";
 import { openingsBy } from "../../../claim/resize.ts";
 import { countIn } from "../../../claim/team-choice.ts";
-import { isOwed } from "../../../facts/claim.ts";
+import { hasBegun, isOwed } from "../../../facts/claim.ts";
 import { noticeOf, outranks } from "../../../facts/role.ts";
 import { holdsResources } from "../../../facts/task.ts";
 import { resourcesOf, runningOn, runsUnder } from "../../../offer/loan.ts";
@@ -109,10 +110,13 @@ export function forecast(
 }
 
 /** Whether it lacks room that a contest could take from holds. Nothing tells if one will open. */
-function mayWinContest({ state, nowMs, random }: Turn, { claim, agents }: Progress): boolean {
-  if (agents.length === claim.count) return false;
+function mayWinContest({ state, nowMs, random }: Turn, progress: Progress): boolean {
+  const { claim, agents, avoidedAgents } = progress;
   const { allocation, claims, tables } = state;
-  const fitter = new Fitter(state, claim);
+  if (agents.length === claim.count) return false;
+  const left = Object.entries(leftByLimit(state, claim, [], "LATER"));
+  if (left.some(([kind, amount]) => amount < (claim.resources[kind] ?? 0))) return false;
+  const fitter = new Fitter(state, { ...claim, avoidedAgents });
   const mayLose = (hold: HoldRow): boolean => {
     const holder = tables.claim.get(claimKeyOf(hold));
     if (holder === undefined || claims.work <= 0) return false;
@@ -319,10 +323,14 @@ function chooseInQueue(
     const chosen = chooseBeside([]) ?? inVictimsRoom(state, later, chooseBeside);
     return chosen && isChoiceCovered(state, claim, chosen) ? chosen : undefined;
   };
-  // The holds of later claims give up their quota too, unless those are preempting.
-  const waiting = later.filter((it) => !state.index.hasVictims(keyOf.claim(it)));
-  const mayYield = state.allocation.hasQuota() && waiting.length > 0;
-  const choice = chooseCovered() ?? (mayYield && withoutHolds(state, waiting, chooseCovered));
+  // The holds of later claims give up their quota too, unless it was freed or kept for them.
+  const donors = (state.allocation.hasQuota() ? later : []).filter((it) => {
+    const key = keyOf.claim(it);
+    const keepsQuota = state.index.hasVictims(key) || isOwed(state, key) || creditOf(state, it);
+    return !keepsQuota && state.index.holdsOfClaim(key).some(hasBegun);
+  });
+  const choice =
+    chooseCovered() ?? (donors.length > 0 && withoutHolds(state, donors, chooseCovered));
   if (!choice) return undefined;
   return choice.victims.length === 0 || canReserve(state, claim) ? choice : undefined;
 }
