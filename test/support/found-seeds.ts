@@ -28,6 +28,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 977195102, bug: "a gang lost its precedence while its offers were unanswered" },
   ],
   "test/core/fair-shares/fair-shares.slow.test.ts": [
+    { seed: 36500, bug: "the judge shared out the CPUs that a small service keeps" },
     { seed: 758869789, bug: "a claim lost the room that its last victims had freed" },
     { seed: 758869787, bug: "the judge measured spare CPUs too briefly for ties to even out" },
     {

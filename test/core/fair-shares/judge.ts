@@ -44,7 +44,11 @@ export function judge(scenario: Scenario, used: readonly number[]) {
   const { agents, teams } = scenario;
   const random = prng(1);
   const total = sum(agents);
-  const shares = fill(scenario, [total], 1 / SLICES, random);
+  // One delivery starts both instances of a small service, and nothing takes the second back.
+  const isServed = ({ kind, seconds, demand }: Team, at: number): boolean =>
+    kind === "service" && seconds === Infinity && demand === 2 && used[at] >= LAUNCHED * demand;
+  const served = teams.map((it, at) => ({ ...it, isServed: isServed(it, at) }));
+  const shares = fill({ ...scenario, teams: served }, [total], 1 / SLICES, random);
   const trials = Array.from({ length: TRIALS }, () => fill(scenario, agents, 1, random));
   const afterPauses = fillDuringPauses(scenario, random);
   const apart = Array.from({ length: TRIALS }, () => fill(scenario, agents, 1, random, "APART"));
@@ -157,9 +161,10 @@ function fill(
   const wanting = new Set(teams.keys());
   // Nothing is preempted here, so tasks without an end stay when other teams arrive later. They
   // also stay if a framework has launched several on one offer.
-  const stays = ({ kind, demand, seconds, startSeconds = 0 }: Team): boolean =>
+  const stays = ({ kind, demand, seconds, startSeconds = 0, isServed }): boolean =>
     seconds === Infinity &&
-    ((kind === "offers" && demand > 1 && step === 1) ||
+    (isServed ||
+      (kind === "offers" && demand > 1 && step === 1) ||
       teams.every((it) => it.seconds === Infinity || it.startSeconds > startSeconds));
   while (wanting.size > 0) {
     const first = [...wanting].filter((at) => stays(teams[at]));
