@@ -7,6 +7,7 @@
  * same: filters apply, and a framework that has ignored an offer is not asked for a while.
  */
 
+import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import type { AgentId } from "../../protocol/ids.ts";
 import { add, common, isEmpty, NO_RESOURCES } from "../../resources/algebra.ts";
 import { quantitiesOf, quantityOf } from "../../resources/quantities.ts";
@@ -129,18 +130,20 @@ export function awaitsMove(state: MasterState, key: string): boolean {
   );
 }
 
-/** Lets a client that is ahead of the hold answer an offer that it has just got. */
+/** Lets a client answer a new offer, if it is ahead of the hold or has a delivery beside that. */
 export function sparesOffer(turn: Turn, hold: HoldRow, offer: OfferRow): boolean {
   const { state, nowMs } = turn;
   const { tables } = state;
-  if (!mayBePassed(state, hold)) return false;
+  const isJoint = isBesideDelivery(state, offer);
+  if (!isJoint && !mayBePassed(state, hold)) return false;
   state.claims.work -= ORDER_WORK * tables.framework.size;
   const timeoutAtMs = Math.min(offer.createdMs + CONTEST_ANSWER_MS, offer.timeoutAtMs ?? Infinity);
   const claim = tables.claim.get(claimKey(hold.frameworkId, hold.claimId));
   const agent = tables.agent.get(offer.agentId);
   if (!claim || !agent || timeoutAtMs <= nowMs || isUnresponsive(turn, offer)) return false;
   const key = clientKey(offer);
-  if (!contestantsOf(turn, claim, agent.id).some((it) => clientKey(it) === key)) return false;
+  const isAhead = () => contestantsOf(turn, claim, agent.id).some((it) => clientKey(it) === key);
+  if (!isJoint && !isAhead()) return false;
   tables.offer.put({
     ...offer,
     timeoutAtMs,
@@ -148,6 +151,23 @@ export function sparesOffer(turn: Turn, hold: HoldRow, offer: OfferRow): boolean
   });
   noteAsked(turn, agent.id, offer);
   return true;
+}
+
+/**
+ * A built-in framework accepts both offers in one call. If this one were rescinded, that launch
+ * would fail, and the delivery's victims would have been stopped in vain.
+ */
+function isBesideDelivery({ index, tables }: MasterState, offer: OfferRow): boolean {
+  const isUsedWithIt = (it: OfferRow): boolean =>
+    it.delivery !== undefined &&
+    !it.delivery.isKept &&
+    it.untilMs === undefined &&
+    it.createdMs === offer.createdMs &&
+    clientKey(it) === clientKey(offer);
+  return (
+    index.offersOfAgent(offer.agentId).some(isUsedWithIt) &&
+    builtInOfPrincipal(tables.framework.get(offer.frameworkId)?.principal) !== undefined
+  );
 }
 
 /** The queue alone decides between GPU claims, because an offer might start work without GPUs. */
