@@ -337,7 +337,14 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 242193, bug: "the judge objected to the end of a canceled move" },
     { seed: 245173, bug: "a hold without quota kept a victim's room from a teammate that had it" },
     { seed: 247332, bug: "an update's plan omitted what its surge preempts beside holds" },
-    { seed: 247727, bug: "a rescinded offer failed the launch on the delivery beside it, in a loop" },
+    {
+      seed: 247727,
+      bug: "a rescinded offer failed the launch on the delivery beside it, in a loop",
+    },
+    {
+      seed: 250526,
+      bug: "a claim with too little quota split the room of each large task that ended",
+    },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },

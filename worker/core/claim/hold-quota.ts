@@ -4,6 +4,7 @@ import type { AgentId } from "../../protocol/ids.ts";
 import { add, common, contains, equals, isEmpty, subtract } from "../../resources/algebra.ts";
 import {
   addQuantities,
+  isEmptyQuantities,
   isMetered,
   meteredIn,
   quantitiesOf,
@@ -20,7 +21,7 @@ import { preemptorOf } from "../state/index.ts";
 import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
-import { stayingUnits } from "./candidates.ts";
+import { Entitlement, stayingUnits } from "./candidates.ts";
 import { quotaVictimsOf } from "./early-room.ts";
 import { claimKeyOf, Fitter, without } from "./openings.ts";
 import { instancesOf } from "./place.ts";
@@ -126,13 +127,14 @@ export function donorsOf(
 
 /**
  * Whether the claim could not start on an agent's room for `free` instances, while another of the
- * `holds` there could. It may lack quota, or be a gang whose other members would still wait.
+ * holds there could. It may lack quota, or be a gang whose other members would still wait.
  */
 export function displacesInVain(
   state: MasterState,
   { claim, key }: Fitter,
-  { holds, free }: { readonly holds: readonly HoldRow[]; readonly free: number },
+  { agentId, free }: { readonly agentId: AgentId; readonly free: number },
 ): boolean {
+  const holds = state.index.holdsOfAgent(agentId);
   const ready = holds
     .filter(({ readyMs }) => readyMs === 0)
     .map(({ frameworkId, claimId }) => claimKey(frameworkId, claimId))
@@ -148,6 +150,11 @@ export function displacesInVain(
   // At its limit, it would end another team's collecting each time that has room for it.
   if (collecting && !isWithinLimit(state, claim, "LATER")) {
     moveWithQuota(state, key, collecting.agentId);
+    return true;
+  }
+  // With a part of an instance's quota, it would split each large task's room as that ends.
+  if (collectsInVain(state, claim, key)) {
+    moveWithQuota(state, key, agentId);
     return true;
   }
   // Victims exit one by one, so some room is free before their preemptor's hold is ready.
@@ -175,6 +182,18 @@ export function displacesInVain(
   // If the others lack quota too, only the move can bring enough of it together.
   const others = [...ready, ...freeing].flatMap((it) => state.tables.claim.get(it) ?? []);
   return others.some((it) => !yields(it) && (isCovered(it, "NOW") || isCovered(it, "IN_ORDER")));
+}
+
+/** Whether the claim holds something, but needs quota that only its team's ordinary work frees. */
+function collectsInVain(state: MasterState, claim: ClaimRow, key: string): boolean {
+  const team = topRole(claim.role);
+  return (
+    !claim.together &&
+    state.index.holdsOfClaim(key).some(hasBegun) &&
+    isEmptyQuantities(state.allocation.roleUse().bySpareWork(team)) &&
+    !isWithinLimit(state, claim, "LATER") &&
+    !new Entitlement(state, { ...claim, count: 1 }).hasTargets(team)
+  );
 }
 
 function isWithinLimit(state: MasterState, claim: ClaimRow, horizon: "NOW" | "LATER"): boolean {

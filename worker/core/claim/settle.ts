@@ -435,7 +435,7 @@ class Planner {
         const isSpare =
           soon > Math.max(free, own?.instances ?? 0) && gainsByEvicting(turn, claim, agentId);
         if (free < (own?.instances ?? 0) + (own && own.readyMs !== 0 ? 0 : 1) && !isSpare) continue;
-        if (!isSpare && displacesInVain(state, fitter, { holds, free })) continue;
+        if (!isSpare && displacesInVain(state, fitter, { agentId, free })) continue;
         if (contestsMove(turn, agent, claim, this.#outbox)) {
           claims.contestedMoves.set(agentId, fitter.key);
           this.#outbox.send();
