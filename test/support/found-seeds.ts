@@ -345,6 +345,8 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 250526,
       bug: "a claim with too little quota split the room of each large task that ended",
     },
+    { seed: 250935, bug: "the judge overlooked a set's reservation on a returned machine" },
+    { seed: 251273, bug: "the judge blamed an update for a later service's victim" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },

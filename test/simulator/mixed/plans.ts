@@ -41,7 +41,9 @@ export function aftermathOf(history: History, action: Action, work: Work) {
   if (until <= at || !before.isCalm() || history.fleets.length > 0 || before.notice(work)) return;
   const end = new Moment(history, until - 0.1);
   const started = end.started(work).filter((it) => it.start >= at);
-  const victims = killed.filter((task) => !task.spare && started.some((it) => follows(it, task)));
+  const victims = killed.filter(
+    (task) => !task.spare && task.end < until && started.some((it) => follows(it, task)),
+  );
   return { before, end, started, victims, killed: killed.filter((it) => it.end < until) };
 }
 

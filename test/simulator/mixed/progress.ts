@@ -98,7 +98,7 @@ export function* judgeServices(moments: Moments) {
       // A returned agent has put the team's services above its limit, and then an instance ends.
       const endsOver = ({ end }: Placed): boolean => {
         const then = new Moment(history, end - 0.001);
-        return then.allowance(work, then.occupying.filter(isService)) < 0;
+        return then.allowance(work, then.occupying.filter(isService)) < mayHaveReturned(then, work);
       };
       if (after.started(work).some((it) => at <= it.end && it.end < after.at && endsOver(it)))
         continue;
@@ -119,6 +119,16 @@ export function* judgeServices(moments: Moments) {
         yield `${work.name} had ${had} instances before the ${type} at ${at} s, but not at ${after.at} s`;
     }
   }
+}
+
+/** The CPUs that a set of the team may have reserved, without starting, on a returned machine. */
+function mayHaveReturned(now: Moment, work: Work): number {
+  const isLong = ({ machine, at, lasts }) =>
+    machine && lasts > SLACK_SECONDS && at + lasts < now.at;
+  const sets = now.waiting.filter(
+    (it) => it.kind === "set" && teamOf(it) === teamOf(work) && now.started(it).length === 0,
+  );
+  return now.actions.some(isLong) ? sum(sets, ({ cpus }) => cpus) : 0;
 }
 
 /** Whether the work may preempt all of these tasks of one role, after `earlier` other instances. */

@@ -142,14 +142,14 @@ export function sparesOffer(turn: Turn, hold: HoldRow, offer: OfferRow): boolean
   const agent = tables.agent.get(offer.agentId);
   if (!claim || !agent || timeoutAtMs <= nowMs || isUnresponsive(turn, offer)) return false;
   const key = clientKey(offer);
-  const isAhead = () => contestantsOf(turn, claim, agent.id).some((it) => clientKey(it) === key);
-  if (!isJoint && !isAhead()) return false;
+  const isAhead = contestantsOf(turn, claim, agent.id).some((it) => clientKey(it) === key);
+  if (!isJoint && !isAhead) return false;
   tables.offer.put({
     ...offer,
     timeoutAtMs,
     contest: { likelyUse: likelyUse(agent, offer.resources) },
   });
-  noteAsked(turn, agent.id, offer);
+  if (isAhead) noteAsked(turn, agent.id, offer);
   return true;
 }
 

@@ -126,14 +126,15 @@ export function donorsOf(
 }
 
 /**
- * Whether the claim could not start on an agent's room for `free` instances, while another of the
- * holds there could. It may lack quota, or be a gang whose other members would still wait.
+ * Whether the claim could not start on an agent's room for `free` instances, while other work
+ * could. It may lack quota, or be a gang whose other members would still wait.
  */
 export function displacesInVain(
   state: MasterState,
-  { claim, key }: Fitter,
+  fitter: Fitter,
   { agentId, free }: { readonly agentId: AgentId; readonly free: number },
 ): boolean {
+  const { claim, key } = fitter;
   const holds = state.index.holdsOfAgent(agentId);
   const ready = holds
     .filter(({ readyMs }) => readyMs === 0)
@@ -153,7 +154,7 @@ export function displacesInVain(
     return true;
   }
   // With a part of an instance's quota, it would split each large task's room as that ends.
-  if (collectsInVain(state, claim, key)) {
+  if (collectsInVain(state, fitter, agentId)) {
     moveWithQuota(state, key, agentId);
     return true;
   }
@@ -184,12 +185,19 @@ export function displacesInVain(
   return others.some((it) => !yields(it) && (isCovered(it, "NOW") || isCovered(it, "IN_ORDER")));
 }
 
-/** Whether the claim holds something, but needs quota that only its team's ordinary work frees. */
-function collectsInVain(state: MasterState, claim: ClaimRow, key: string): boolean {
-  const team = topRole(claim.role);
+/**
+ * Whether the claim holds something, but needs quota that only its team's ordinary work frees. That
+ * quota must be set aside for it, or it might get none without the move.
+ */
+function collectsInVain(state: MasterState, fitter: Fitter, agentId: AgentId): boolean {
+  const [{ claim, key }, { claims, index, tables }] = [fitter, state];
+  const [team, agent] = [topRole(claim.role), tables.agent.get(agentId)];
+  if (claim.together || !tables.plan.get(key)?.setAside || agent === undefined) return false;
+  claims.work -= (tables.hold.size + tables.offer.size) >> 2;
   return (
-    !claim.together &&
-    state.index.holdsOfClaim(key).some(hasBegun) &&
+    // Reserved room needs no quota.
+    fitter.usableOf(agent).every(({ reservations }) => reservations.length === 0) &&
+    index.holdsOfClaim(key).some(hasBegun) &&
     isEmptyQuantities(state.allocation.roleUse().bySpareWork(team)) &&
     !isWithinLimit(state, claim, "LATER") &&
     !new Entitlement(state, { ...claim, count: 1 }).hasTargets(team)
@@ -204,7 +212,8 @@ function isWithinLimit(state: MasterState, claim: ClaimRow, horizon: "NOW" | "LA
 
 /** Puts off the claim's move to the agent until it has quota. */
 export function moveWithQuota({ claims }: MasterState, key: string, agentId: AgentId): void {
-  claims.toMoveWithQuota.set(key, new Set(claims.toMoveWithQuota.get(key)).add(agentId));
+  const known = claims.toMoveWithQuota.get(key);
+  if (!known?.has(agentId)) claims.toMoveWithQuota.set(key, new Set(known).add(agentId));
 }
 
 /** Repeats the moves that a lack of quota has put off, for the claims that have quota now. */
@@ -215,7 +224,7 @@ export function retryMoves(state: MasterState): void {
     claims.work -= (tables.hold.size + tables.offer.size) >> 2;
     const hasQuota = (it: ClaimRow): boolean =>
       isCoveredByQuota(state, it, { count: unitOf(it), horizon: "NOW" }) ||
-      hasQuotaByEvicting(state, it, [...agentIds]);
+      (state.index.spareKeys.size > 0 && hasQuotaByEvicting(state, it, [...agentIds]));
     if (claim && !hasQuota(claim)) continue;
     claims.toMoveWithQuota.delete(key);
     for (const agentId of claim ? agentIds : []) claims.toMoveTo.add(agentId);

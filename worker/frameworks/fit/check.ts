@@ -340,8 +340,10 @@ export class FitCheck {
   }
 }
 
+/** Its GPUs stay, because they decide which fleets accept it. */
 function withoutSize(needs: Needs): Needs {
-  return { ...needs, parts: needs.parts.map((it) => ({ ...it, scalars: {} })) };
+  const parts = needs.parts.map((it) => ({ ...it, scalars: { ...it.scalars, cpus: 0, mem: 0 } }));
+  return { ...needs, parts };
 }
 
 export function withoutCpus(needs: Needs): Needs {

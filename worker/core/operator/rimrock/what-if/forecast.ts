@@ -20,7 +20,7 @@ import { isChoiceCovered, leftByLimit } from "../../../claim/quota-victims.ts";
 import { canReserve } from "../../../claim/reserving.ts";
 import { openingsBy } from "../../../claim/resize.ts";
 import { countIn } from "../../../claim/team-choice.ts";
-import { hasBegun, isOwed } from "../../../facts/claim.ts";
+import { isOwed } from "../../../facts/claim.ts";
 import { noticeOf, outranks } from "../../../facts/role.ts";
 import { holdsResources } from "../../../facts/task.ts";
 import { resourcesOf, runningOn, runsUnder } from "../../../offer/loan.ts";
@@ -327,7 +327,9 @@ function chooseInQueue(
   const donors = (state.allocation.hasQuota() ? later : []).filter((it) => {
     const key = keyOf.claim(it);
     const keepsQuota = state.index.hasVictims(key) || isOwed(state, key) || creditOf(state, it);
-    return !keepsQuota && state.index.holdsOfClaim(key).some(hasBegun);
+    return (
+      !keepsQuota && state.index.holdsOfClaim(key).some(({ resources }) => resources.length > 0)
+    );
   });
   const choice =
     chooseCovered() ?? (donors.length > 0 && withoutHolds(state, donors, chooseCovered));
