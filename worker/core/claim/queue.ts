@@ -483,7 +483,8 @@ export function reclaimingOf(
 function hasRightToNewRoom(state: MasterState, claim: ClaimRow): boolean {
   if (!claim.reclaims) return false;
   const count = claim.count - (state.tables.plan.get(keyOf.claim(claim))?.served ?? 0);
-  return Math.max(1, count) <= instancesInFairShare(state, claim);
+  // Its team's holds follow from the order, which therefore must not depend on them.
+  return Math.max(1, count) <= instancesInFairShare(state, { ...claim, ignoresHolds: true });
 }
 
 /** Ends the claim's precedence, and lets it lose every tie. */
