@@ -348,6 +348,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 250935, bug: "the judge overlooked a set's reservation on a returned machine" },
     { seed: 251273, bug: "the judge blamed an update for a later service's victim" },
     { seed: 251797, bug: "two services took each other's place in the queue without end" },
+    { seed: 255930, bug: "a replacement and an owed job took each other's place without end" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },
