@@ -349,6 +349,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 251273, bug: "the judge blamed an update for a later service's victim" },
     { seed: 251797, bug: "two services took each other's place in the queue without end" },
     { seed: 255930, bug: "a replacement and an owed job took each other's place without end" },
+    { seed: 252937, bug: "the judge took the victims of late arrivals for a loop" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },

@@ -65,6 +65,8 @@ export function* judgeLoops(moments: Moments) {
   const window = moments.filter(({ at }) => TIMES.settled <= at && at < TIMES.release);
   const [first] = window;
   if (!first || !window.every((it) => it.isCalm())) return;
+  // Work for fleets arrives late, and each arrival may preempt once.
+  const arrivals = window.at(-1).all("submit").length - first.all("submit").length;
   for (const work of first.works.filter((it) => !it.spare)) {
     const own = window.at(-1).started(work);
     const kills = own
@@ -74,7 +76,7 @@ export function* judgeLoops(moments: Moments) {
     const rounds = kills.filter((at, index) =>
       own.some(({ start }) => kills[index - 1] <= start && start < at),
     );
-    if (rounds.length >= LOOP_ROUNDS)
+    if (rounds.length >= LOOP_ROUNDS + arrivals)
       yield `${work.name} was started and preempted in turn ${rounds.length} times`;
   }
 }
