@@ -340,7 +340,7 @@ export class FitCheck {
   }
 }
 
-/** Its GPUs stay, because they decide which fleets accept it. */
+/** Without CPUs and memory. GPUs and other resources decide which fleets accept it. */
 function withoutSize(needs: Needs): Needs {
   const parts = needs.parts.map((it) => ({ ...it, scalars: { ...it.scalars, cpus: 0, mem: 0 } }));
   return { ...needs, parts };

@@ -287,12 +287,13 @@ function chooseFree(turn: Turn, claim: ClaimRow, queue: readonly ClaimRow[]): Ch
   return places.size > 0 && isChoiceCovered(state, claim, choice) ? choice : undefined;
 }
 
-/** Free room that holds want, but lack the quota for. What the rehearsal frees may go to others. */
+/** Free room that holds lack the quota or the GPUs for. What the rehearsal frees may be held. */
 function unheld({ state, nowMs }: Turn, claim: ClaimRow): readonly Opening[] {
   const { allocation, changes, claims, index, tables } = state;
   if (changes.some(({ table }) => table === "task")) return [];
   const fitter = new Fitter(state, claim);
-  return [...claims.capped].flatMap((agentId) => {
+  claims.work -= tables.hold.size;
+  return [...new Set(tables.hold.rows().map(({ agentId }) => agentId))].flatMap((agentId) => {
     const agent = tables.agent.get(agentId);
     if (!agent || !fitter.mayHold(agent, nowMs)) return [];
     const offered = resourcesOf(index.offersOfAgent(agentId).filter(isOrdinary));
