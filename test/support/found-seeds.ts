@@ -28,6 +28,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 977195102, bug: "a gang lost its precedence while its offers were unanswered" },
   ],
   "test/core/fair-shares/fair-shares.slow.test.ts": [
+    { seed: 37289, bug: "a large task waited for its predecessor's room beside a service" },
     { seed: 36500, bug: "the judge shared out the CPUs that a small service keeps" },
     { seed: 758869789, bug: "a claim lost the room that its last victims had freed" },
     { seed: 758869787, bug: "the judge measured spare CPUs too briefly for ties to even out" },
@@ -350,6 +351,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 251797, bug: "two services took each other's place in the queue without end" },
     { seed: 255930, bug: "a replacement and an owed job took each other's place without end" },
     { seed: 252937, bug: "the judge took the victims of late arrivals for a loop" },
+    { seed: 253118, bug: "a plan did not count the free CPUs beside GPUs that claims wait for" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },
@@ -381,4 +383,22 @@ export interface OpenSeed extends FoundSeed {
 }
 
 /** Seeds whose bugs are not fixed yet. Their tests fail once they pass, or fail differently. */
-export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {};
+export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {
+  "test/core/fair-shares/fair-shares.slow.test.ts": [
+    {
+      seed: 37010,
+      bug: "a gang that catches up keeps waiting for the room of its own team's gangs",
+      failures: ["org/a is below its share"],
+    },
+    {
+      seed: 37086,
+      bug: "small gangs stay below their share beside services that restart",
+      failures: ["b is below its share"],
+    },
+    {
+      seed: 37442,
+      bug: "a job's small tasks stay below their share beside two subroles' large ones",
+      failures: ["b is below its share"],
+    },
+  ],
+};

@@ -12,6 +12,7 @@ import {
 } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
+import { hasSpare } from "../../resources/spare.ts";
 import { hasBegun, isOwed, unitOf } from "../facts/claim.ts";
 import { countedSizeOf } from "../facts/gpus.ts";
 import { noticeOf, outranks } from "../facts/role.ts";
@@ -224,7 +225,7 @@ export function retryMoves(state: MasterState): void {
     claims.work -= (tables.hold.size + tables.offer.size) >> 2;
     const hasQuota = (it: ClaimRow): boolean =>
       isCoveredByQuota(state, it, { count: unitOf(it), horizon: "NOW" }) ||
-      (state.index.spareKeys.size > 0 && hasQuotaByEvicting(state, it, [...agentIds]));
+      hasQuotaByEvicting(state, it, [...agentIds]);
     if (claim && !hasQuota(claim)) continue;
     claims.toMoveWithQuota.delete(key);
     for (const agentId of claim ? agentIds : []) claims.toMoveTo.add(agentId);
@@ -238,7 +239,9 @@ function hasQuotaByEvicting(
   agentIds: readonly AgentId[],
 ): boolean {
   state.claims.work -= agentIds.length;
-  const victims = agentIds.flatMap((id) => stayingUnits(state, id));
+  const victims = agentIds
+    .filter((id) => state.index.spareKeys.size > 0 || hasSpare(state.allocation.held(id)))
+    .flatMap((id) => stayingUnits(state, id));
   if (victims.length === 0) return false;
   return isCoveredByQuota(state, claim, { count: 1, victims, horizon: "IN_ORDER" });
 }

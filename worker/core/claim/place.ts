@@ -17,7 +17,7 @@ import type { AgentRow, TaskRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { claimKey, clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
-import { endMsOf, isDistant, lastEndOf, UNKNOWN } from "./blockers.ts";
+import { endMsOf, isDistant, lastEndOf, NEVER, UNKNOWN } from "./blockers.ts";
 import { Colleagues } from "./colleagues.ts";
 import { isLocal, select, shortlist, ZONE_WAIT_MS } from "./locality.ts";
 import { bestOf, countOf, Fitter, LAST_RESORT, UNKNOWN_SCORE, without } from "./openings.ts";
@@ -184,8 +184,11 @@ function gainsFirst(
   );
   const ranked = leaderFirst(turn, fitter, agent, { plain, staying: [...delivered, ...long] });
   if (own.length + long.length === 0) return ranked;
-  const gains = fitter.instancesBeside(agent, own);
-  const soon = long.length > 0 ? fitter.instancesBeside(agent, [...own, ...long]) : gains;
+  // Without the endless tasks, the room of an own task would count as a gain.
+  const staying = [...own, ...tasks.filter((it) => !isOwn(it) && endMsOf(state, it) === NEVER)];
+  const gains = fitter.instancesBeside(agent, staying);
+  const soon =
+    long.length > 0 ? fitter.instancesBeside(agent, [...new Set([...staying, ...long])]) : gains;
   const openings = rescoredBeyond(ranked, soon, penalized);
   return rescoredBeyond(openings, gains, () => UNKNOWN_SCORE + LAST_RESORT);
 }
