@@ -352,6 +352,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 255930, bug: "a replacement and an owed job took each other's place without end" },
     { seed: 252937, bug: "the judge took the victims of late arrivals for a loop" },
     { seed: 253118, bug: "a plan did not count the free CPUs beside GPUs that claims wait for" },
+    { seed: 257209, bug: "a claim missed that a guarantee had stopped protecting spare work" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },
@@ -384,6 +385,13 @@ export interface OpenSeed extends FoundSeed {
 
 /** Seeds whose bugs are not fixed yet. Their tests fail once they pass, or fail differently. */
 export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {
+  "test/simulator/mixed/mixed.slow.test.ts": [
+    {
+      seed: 253329,
+      bug: "a team just below its fair share wins contests, and is then preempted for that task",
+      failures: ["REPEATED: run7 was started and preempted in turn 5 times"],
+    },
+  ],
   "test/core/fair-shares/fair-shares.slow.test.ts": [
     {
       seed: 37010,

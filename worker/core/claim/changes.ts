@@ -3,6 +3,8 @@
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import type { AgentId } from "../../protocol/ids.ts";
 import { contains } from "../../resources/algebra.ts";
+import { isEmptyQuantities, quantitiesOf, quantityOf } from "../../resources/quantities.ts";
+import { topRole } from "../../resources/roles.ts";
 import type { Change } from "../../std/table.ts";
 import { holdsResources } from "../facts/task.ts";
 import { sendPeopleTerms } from "../framework/built-in.ts";
@@ -214,10 +216,28 @@ function taskChanged(turn: Turn, before?: TaskRow, after?: TaskRow): void {
   if (old === 0) {
     loseContest(turn, row);
     endIdlePrecedence(state, row);
+    reviewGuaranteedSpare(state, row);
   }
   if (old === 0 || now === 0) reorderSoon(turn);
   if (old === NEVER) mayHaveRoom(turn);
   if (old !== 0) retryPaused(turn);
+}
+
+/** A launch above its team's guarantee may leave spare work on other agents unprotected. */
+function reviewGuaranteedSpare(
+  { allocation, claims, index, tables }: MasterState,
+  task: TaskRow,
+): void {
+  const team = topRole(task.role);
+  const guarantees =
+    index.spareKeys.size > 0 ? tables.role.get(team)?.quota?.guarantees : undefined;
+  if (guarantees === undefined || isEmptyQuantities(allocation.roleUse().bySpareWork(team))) return;
+  const size = quantitiesOf(task.resources);
+  const hasCrossed = Object.entries(guarantees).some(([kind, amount]) => {
+    const used = allocation.roleUse().usedBy(team, kind);
+    return used > amount && used - quantityOf(size, kind) <= amount;
+  });
+  for (const { agentId } of hasCrossed ? tables.hold.values() : []) claims.toFill.add(agentId);
 }
 
 /** While it had victims, the claim could not move to further spare work (`gainsByEvicting`). */
