@@ -28,6 +28,9 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 977195102, bug: "a gang lost its precedence while its offers were unanswered" },
   ],
   "test/core/fair-shares/fair-shares.slow.test.ts": [
+    { seed: 37010, bug: "a gang that catches up kept waiting for the room of its team's gangs" },
+    { seed: 37086, bug: "a gang lost the room of its predecessor, whose members ended in turn" },
+    { seed: 37442, bug: "two subroles' large tasks both started, and left another team nothing" },
     { seed: 37289, bug: "a large task waited for its predecessor's room beside a service" },
     { seed: 36500, bug: "the judge shared out the CPUs that a small service keeps" },
     { seed: 758869789, bug: "a claim lost the room that its last victims had freed" },
@@ -353,6 +356,8 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 252937, bug: "the judge took the victims of late arrivals for a loop" },
     { seed: 253118, bug: "a plan did not count the free CPUs beside GPUs that claims wait for" },
     { seed: 257209, bug: "a claim missed that a guarantee had stopped protecting spare work" },
+    { seed: 253329, bug: "a team just below its fair share won contests, and was then preempted" },
+    { seed: 258092, bug: "a claim preempted for the quota that its own delivery was about to use" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },
@@ -384,29 +389,4 @@ export interface OpenSeed extends FoundSeed {
 }
 
 /** Seeds whose bugs are not fixed yet. Their tests fail once they pass, or fail differently. */
-export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {
-  "test/simulator/mixed/mixed.slow.test.ts": [
-    {
-      seed: 253329,
-      bug: "a team just below its fair share wins contests, and is then preempted for that task",
-      failures: ["REPEATED: run7 was started and preempted in turn 5 times"],
-    },
-  ],
-  "test/core/fair-shares/fair-shares.slow.test.ts": [
-    {
-      seed: 37010,
-      bug: "a gang that catches up keeps waiting for the room of its own team's gangs",
-      failures: ["org/a is below its share"],
-    },
-    {
-      seed: 37086,
-      bug: "small gangs stay below their share beside services that restart",
-      failures: ["b is below its share"],
-    },
-    {
-      seed: 37442,
-      bug: "a job's small tasks stay below their share beside two subroles' large ones",
-      failures: ["b is below its share"],
-    },
-  ],
-};
+export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {};

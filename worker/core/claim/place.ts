@@ -210,17 +210,21 @@ function gangOpenings(turn: Turn, fitter: Fitter, agent: AgentRow, plain: Openin
   const [{ state }, { claim }] = [turn, fitter];
   if (!claim.together || plain.at(-1)?.readyMs !== UNKNOWN) return plain;
   // The end of its predecessor's member would fill the hold, and free what that had collected.
-  const isNoGain =
-    mostOf(claim) >= 2 * claim.count &&
-    (state.index.tasksOfAgent(agent.id).some(isNoGainFor(claim)) ||
-      deliveredOn(state, fitter, agent).length > 0) &&
-    state.allocation.isBelowShare(claim);
-  const ranked = leaderFirst(turn, fitter, agent, { plain, staying: [] });
+  const own =
+    mostOf(claim) >= 2 * claim.count
+      ? [
+          ...state.index.tasksOfAgent(agent.id).filter(isNoGainFor(claim)),
+          ...deliveredOn(state, fitter, agent),
+        ]
+      : [];
+  let ranked = leaderFirst(turn, fitter, agent, { plain, staying: [] });
+  // Beside such a member, room is still better if other tasks may free it first.
+  if (own.length > 0 && state.allocation.isBelowShare(claim))
+    for (const kept of [0, fitter.instancesBeside(agent, own)])
+      ranked = rescoredBeyond(ranked, kept, penalized);
   return [
     ...plain.filter(({ readyMs }) => readyMs !== UNKNOWN),
-    ...rescoredBeyond(ranked, isNoGain ? 0 : Infinity, penalized).filter(
-      ({ readyMs }) => readyMs === UNKNOWN,
-    ),
+    ...ranked.filter(({ readyMs }) => readyMs === UNKNOWN),
   ];
 }
 

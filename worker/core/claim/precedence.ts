@@ -8,19 +8,13 @@
 
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import type { AgentId } from "../../protocol/ids.ts";
-import {
-  addQuantities,
-  containsQuantities,
-  quantitiesOf,
-  scaleQuantities,
-} from "../../resources/quantities.ts";
+import { quantitiesOf, scaleQuantities } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { type Prng, prng } from "../../std/prng.ts";
 import type { OrderTerms, Shift } from "../allocator/use-order.ts";
 import { askedOf, hasBegun, mostOf, personOf, unitOf } from "../facts/claim.ts";
 import { dominantShare, outranks } from "../facts/role.ts";
-import { holdsResources } from "../facts/task.ts";
 import { takenBackBy, takersOf } from "../share/take-back.ts";
 import type { Precedence } from "../state/claim-agenda.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
@@ -28,9 +22,9 @@ import type { Client, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
-import { endMsOf, NEVER } from "./blockers.ts";
 import { Colleagues } from "./colleagues.ts";
 import { gpuClaimants, isGpuFirst, mayWantGpus, orderFor } from "./gpus.ts";
+import { lossesFor, otherTeamsLosses, sizeShifts } from "./losses.ts";
 import { claimKeyOf, Fitter } from "./openings.ts";
 import { REVIEW_INTERVAL_MS, STALL_MS, updatePlan } from "./plans.ts";
 import { isWithinGuarantee } from "./queue.ts";
@@ -40,8 +34,6 @@ import { contendersOf, HOLDING_MAX } from "./slots.ts";
 
 /** What reading a client in the policy's order costs, in the allocator's steps. */
 export const ORDER_WORK = 3;
-/** What a larger gang takes from others is estimated from so many of its holds. */
-const SAMPLED_HOLDS = 16;
 /** Each precedence costs a pass over the queue, so only so many overdue claims get it. */
 const PRECEDENCES_MAX = 2 * HOLDING_MAX;
 
@@ -58,30 +50,13 @@ export function clientsAhead(
   const precedence = state.claims.precedences.get(keyOf.claim(claim));
   if (precedence?.ahead.size === 0) return [];
   // One more task of a size is fair only if it leaves no other role with less than its own has now.
-  const losses = () => (precedence?.isFirstOfSize ? [] : lossesFor(state, claim, agentId));
+  const losses = () =>
+    (precedence?.isFirstOfSize ? otherTeamsLosses : lossesFor)(state, claim, agentId);
   const isLarge = claim.together || precedence?.isFirstOfSize;
   return aheadOf(state, claim, {
     random,
     shifts: (isLarge && sizeShifts(state, claim)) || losses(),
   });
-}
-
-/**
- * With a half-life, a large claim waits for each client that would be ahead after giving up its
- * size. Between two gangs that fill the cluster, only past use is then left to compare.
- */
-function sizeShifts(state: MasterState, claim: ClaimRow): readonly Shift[] | undefined {
-  const { tables, index } = state;
-  if (tables.pastUse.size === 0) return undefined;
-  const thousandths = timesOf(claim, claim.together ? -claim.count : -1);
-  const holds = index.holdsOfClaim(keyOf.claim(claim)).slice(0, SAMPLED_HOLDS);
-  const holders = holds.flatMap(({ agentId }) => [
-    ...index.tasksOfAgent(agentId).filter(holdsResources),
-    ...index.offersOfAgent(agentId).filter(({ delivery }) => delivery),
-  ]);
-  const clients = new Map(holders.map((client) => [clientKey(client), client]));
-  clients.delete(clientKey(claim));
-  return Array.from(clients.values(), (client) => ({ client, thousandths }));
 }
 
 function aheadOf(
@@ -171,7 +146,8 @@ export function reviewPrecedence(turn: Turn, claim: ClaimRow): void {
     state.claims.precedences.delete(key);
     if (!state.tables.plan.get(key)?.isRepeat) updatePlan(state, claim, { isRepeat: true });
   } else if (precedence?.ahead.size !== 0) {
-    const shifts = [...(sizeShifts(state, claim) ?? []), ...teamShifts(state, claim)];
+    const losses = sizeShifts(state, claim) ?? otherTeamsLosses(state, claim);
+    const shifts = [...losses, ...teamShifts(state, claim)];
     setPrecedence(state, key, aheadOf(state, claim, { random, shifts }), {
       isFirstOfSize: true,
       isFirm: precedence?.isFirm === true,
@@ -404,39 +380,4 @@ export function keepPrecedence(
 /** Thousandths for so many instances. */
 export function timesOf({ resources }: ClaimRow, count: number): Quantities {
   return scaleQuantities(resources, count);
-}
-
-/** What the owners of the tasks lose that must end for a gang, or for one instance on the agent. */
-function lossesFor(state: MasterState, claim: ClaimRow, agentId: AgentId | undefined): Shift[] {
-  const all = state.index.holdsOfClaim(keyOf.claim(claim));
-  const holds = claim.together
-    ? all.slice(0, SAMPLED_HOLDS)
-    : all.filter((hold) => hold.agentId === (agentId ?? all[0]?.agentId));
-  const factor = claim.together ? -all.length / holds.length : -1;
-  // A gang that catches up within its team does so at the leader's expense, whichever task ends.
-  const leader = state.tables.plan.get(keyOf.claim(claim))?.catchUp?.leader;
-  const leaderFirst = (a: TaskRow, b: TaskRow): number =>
-    Number(clientKey(b) === leader) - Number(clientKey(a) === leader);
-  const isOwn = takesTurns(state, claim)
-    ? (task: TaskRow) => task.role === claim.role
-    : (task: TaskRow) => clientKey(task) === clientKey(claim);
-  return holds.flatMap((hold) => {
-    const wanted = timesOf(claim, claim.together ? hold.instances : 1);
-    const kept = state.index
-      .keptOfAgent(hold.agentId)
-      .filter((it) => it.frameworkId === claim.frameworkId && it.claimId === claim.id);
-    let room = quantitiesOf([hold, ...kept].flatMap(({ resources }) => resources));
-    const shifts: Shift[] = [];
-    const tasks = state.index.tasksOfAgent(hold.agentId);
-    for (const task of leader && claim.together ? tasks.toSorted(leaderFirst) : tasks) {
-      if (containsQuantities(room, wanted)) break;
-      const mayEnd = holdsResources(task) && endMsOf(state, task) !== NEVER;
-      // The claim's own client gains nothing from its own tasks.
-      if (!mayEnd || isOwn(task)) continue;
-      const freed = quantitiesOf(task.resources);
-      room = addQuantities(room, freed);
-      shifts.push({ client: task, thousandths: scaleQuantities(freed, factor) });
-    }
-    return shifts;
-  });
 }

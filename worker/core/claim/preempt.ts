@@ -262,7 +262,7 @@ export function isKeptOffered({ index, tables }: MasterState, key: string): bool
   return index.keptOfClaim(key).some(({ offerId }) => tables.offer.has(offerId ?? ""));
 }
 
-/** Whether another claim is about to use up a bound that this claim would count on too. */
+/** Whether a delivery or another claim is about to use up a bound that this claim counts on too. */
 function awaitsOwnTeam({ tables, index, allocation }: MasterState, claim: ClaimRow): boolean {
   // Each claim may ask for all that a person's limit leaves, and `similar` includes colleagues.
   const isOfPerson = (it: ClaimRow): boolean =>
@@ -274,6 +274,9 @@ function awaitsOwnTeam({ tables, index, allocation }: MasterState, claim: ClaimR
     builtInOfPrincipal(tables.framework.get(claim.frameworkId)?.principal) === "runs";
   const mayReclaim = claim.reclaims || tables.belowDue.size > 0;
   if (!isLimited && !allocation.hasQuota() && !mayReclaim) return false;
+  const limits = tables.role.get(topRole(claim.role))?.quota?.limits ?? {};
+  const isCapped = Object.keys(claim.resources).some((kind) => Object.hasOwn(limits, kind));
+  if (isCapped && tables.plan.get(keyOf.claim(claim))?.offered) return true;
   return tables.plan.rows().some((plan) => {
     if (plan.offered === 0 && !isLimited) return false;
     const other = tables.claim.get(keyOf.plan(plan));

@@ -24,6 +24,9 @@ const PART_MAX = 0.5;
 /** A service or a series of runs claims the successor within this time. */
 const SUCCESSOR_MS = 15_000;
 
+/** The members of a gang that has done its work exit within this time of each other. */
+const GANG_END_MS = 2_000;
+
 /** Call it when a task has exited by itself, with the row that it had while it ran. */
 export function noteRecentUse(turn: Turn, task: TaskRow): void {
   const { state, nowMs } = turn;
@@ -116,6 +119,16 @@ export function takesTurns(state: MasterState, claim: ClaimRow): boolean {
     if (other?.role !== claim.role || other.frameworkId === claim.frameworkId) return false;
     return runsSameSize(state, { ...claim, frameworkId: other.frameworkId });
   });
+}
+
+/** Whether a gang of the claim's client is ending, so that the claim needs nobody else's room. */
+export function replacesOwnGang({ claims }: MasterState, claim: ClaimRow): boolean {
+  const recent = claim.together ? claims.recentUse.get(clientKey(claim)) : undefined;
+  return (
+    recent?.task.terms?.unit !== undefined &&
+    claims.positionedMs < recent.endMs + GANG_END_MS &&
+    isSameSizeAs(claim)(recent.task)
+  );
 }
 
 /** Undefined once the claim is gone, or its client runs as much again. */

@@ -190,11 +190,14 @@ export class Reclaim {
     });
   }
 
-  /** Whether the next task of `role` would lie above its fair share. */
-  isAtFairShare(role: string): boolean {
+  /** Whether the next task of `role`, which has one of these sizes, would exceed its fair share. */
+  exceedsFairShare(role: string, sizes: readonly Quantities[]): boolean {
     const theirs = this.#fairShares.branchesOf(role).slice(0, this.common + 1);
     const { use = {} } = theirs[this.common] ?? {};
-    return this.#kinds.some((kind) => quantityOf(use, kind) >= this.#protectedOf(theirs, kind));
+    return this.#kinds.some((kind) => {
+      const left = this.#protectedOf(theirs, kind) - quantityOf(use, kind);
+      return left <= 0 || (sizes.length > 0 && sizes.every((it) => quantityOf(it, kind) > left));
+    });
   }
 
   /** Victims that are being stopped still count, so that the claim keeps its size meanwhile. */

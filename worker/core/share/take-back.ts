@@ -4,7 +4,8 @@
  * to a team with a smaller share, and then stop that team's task to get it back.
  */
 
-import { quantityOf } from "../../resources/quantities.ts";
+import { containsQuantities, quantityOf, scaleQuantities } from "../../resources/quantities.ts";
+import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { unitOf } from "../facts/claim.ts";
 import { wantsGpus } from "../facts/gpus.ts";
@@ -12,7 +13,7 @@ import { noticeOf, partingDepth } from "../facts/role.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { Client } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { clientKey } from "../state/tables.ts";
+import { keyOf } from "../state/tables.ts";
 import { partsOf } from "./fair-shares.ts";
 import { Reclaim, reclaimOf } from "./reclaim.ts";
 
@@ -36,23 +37,43 @@ export function takenBackBy(state: MasterState, claim: ClaimRow): (role: string)
     topRole(it.role) === topRole(claim.role) && usesOtherKinds(state, it);
   const related = usesOtherKinds(state, claim) ? candidatesIn(state, isRelated) : [];
   const depthOf = (role: string): number => partingDepth(partsOf(claim.role), partsOf(role));
-  const smaller = smallerReclaimsOf(state, claim);
+  const smaller = smallerClaimsOf(state, claim);
   return (role) =>
     isPreemptible(state, role) &&
     (related.some((it) => depthOf(it.role) > depthOf(role) && wouldTakeBack(state, it, role)) ||
-      smaller.some((it) => it.isRival(role) && it.isAtFairShare(role)));
+      smaller.some((it) => wouldReclaimNext(state, it, role)));
 }
 
 /**
- * The rights of the client's claims that are reclaiming, if this claim is too large for that. They
+ * The client's claims that may fit into its fair share, if this one is too large to reclaim. They
  * wait behind it, and would stop whatever wins a contest against it.
  */
-function smallerReclaimsOf(state: MasterState, claim: ClaimRow): readonly Reclaim[] {
-  if (!state.tables.belowDue.get(claim.role)?.isReclaiming || wantsGpus(claim)) return [];
-  if (reclaimOf(state, claim)) return [];
-  const others = candidatesIn(state, (it) => clientKey(it) === clientKey(claim) && !wantsGpus(it));
-  state.claims.work -= COMPARISON_WORK * others.length;
-  return others.flatMap((it) => reclaimOf(state, it) ?? []);
+function smallerClaimsOf(state: MasterState, claim: ClaimRow): readonly ClaimRow[] {
+  if (wantsGpus(claim)) return [];
+  const isSmaller = (it: ClaimRow): boolean =>
+    it.role === claim.role && !wantsGpus(it) && !containsQuantities(sizeOf(it), sizeOf(claim));
+  const all = state.index.claimsOfFramework(claim.frameworkId);
+  state.claims.work -= all.length >> 2;
+  const smaller = all.filter((it) => isSmaller(it) && isWaiting(state, it)).slice(0, EXAMINED_MAX);
+  return smaller.length === 0 || reclaimOf(state, claim) ? [] : smaller;
+}
+
+/** Whether the claim fits into its fair share, and the next task of `role` would not. */
+function wouldReclaimNext(state: MasterState, claim: ClaimRow, role: string): boolean {
+  state.claims.work -= COMPARISON_WORK;
+  const reclaim = new Reclaim(state, claim, partingDepth(partsOf(claim.role), partsOf(role)));
+  if (reclaim.instances < unitOf(claim) || !reclaim.isRival(role)) return false;
+  const theirs = candidatesIn(state, (it) => it.role === role).map(sizeOf);
+  return reclaim.exceedsFairShare(role, theirs);
+}
+
+function sizeOf(claim: ClaimRow): Quantities {
+  return scaleQuantities(claim.resources, unitOf(claim));
+}
+
+function isWaiting({ tables }: MasterState, claim: ClaimRow): boolean {
+  const { declines, resumesMs } = tables.plan.get(keyOf.claim(claim)) ?? {};
+  return !declines && resumesMs === undefined;
 }
 
 /**
@@ -76,9 +97,7 @@ function candidatesIn(
   const found: ClaimRow[] = [];
   for (const key of state.claims.ranks.keys()) {
     const claim = state.tables.claim.get(key);
-    const { declines, resumesMs } = state.tables.plan.get(key) ?? {};
-    if (claim === undefined || declines || resumesMs !== undefined) continue;
-    if (isMeant(claim)) found.push(claim);
+    if (claim && isMeant(claim) && isWaiting(state, claim)) found.push(claim);
     if (found.length === EXAMINED_MAX) break;
   }
   return found;
