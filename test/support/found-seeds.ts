@@ -358,6 +358,10 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 257209, bug: "a claim missed that a guarantee had stopped protecting spare work" },
     { seed: 253329, bug: "a team just below its fair share won contests, and was then preempted" },
     { seed: 258092, bug: "a claim preempted for the quota that its own delivery was about to use" },
+    {
+      seed: 259339,
+      bug: "a run lost its victim's room, and then its person's limit, with another hold",
+    },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },

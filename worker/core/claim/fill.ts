@@ -8,6 +8,7 @@ import { add, common, equals, isEmpty, NO_RESOURCES, subtract } from "../../reso
 import type { Resources } from "../../resources/resource.ts";
 import { defined } from "../../std/assert.ts";
 import { allocationOf } from "../allocator/allocation.ts";
+import { isOwed } from "../facts/claim.ts";
 import { isLoan, isOrdinary, rescindOffer, rescindOffersOfAgent } from "../offer/offer.ts";
 import type { HoldRow } from "../state/claim-rows.ts";
 import type { AgentRow } from "../state/rows.ts";
@@ -24,7 +25,7 @@ import { guaranteedSpareOn } from "./guaranteed-spare.ts";
 import { donorsOf, isComplete, reachableOf } from "./hold-quota.ts";
 import { withKeptQuota } from "./kept-quota.ts";
 import { Fitter, holdsInOrder, type Occupant, occupantsOf, without } from "./openings.ts";
-import { HOLD_WORK } from "./place.ts";
+import { HOLD_WORK, takesFewer } from "./place.ts";
 import { release, STALL_MS, updatePlan } from "./plans.ts";
 import { allowedGrowth, withinLimit } from "./quota.ts";
 import { asClaimant, leavesSetAside } from "./set-aside.ts";
@@ -97,7 +98,12 @@ function review(
   const atMs = mayHold ? fitter.readyMsOf(agent, hold.wanted, seen) : NEVER;
   state.claims.work -= HOLD_WORK;
   if (atMs === NEVER) {
-    release(state, key);
+    // A claim that may hold for fewer instances keeps the room that it has preempted for.
+    const isPart = takesFewer(state, fitter.claim) && state.index.holdsOfClaim(key).length > 1;
+    if (isPart && hold.readyMs === undefined && isOwed(state, key)) {
+      state.tables.hold.delete(keyOf.hold(hold));
+      state.claims.holdsChanged(key);
+    } else release(state, key);
     // Agents may be gone for good.
     state.claims.toSurvey.add(key);
     return;

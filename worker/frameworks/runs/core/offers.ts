@@ -53,10 +53,17 @@ export function hearAllTerms(turn: TermsTurn, event: OtherEvent): void {
 /** Stores the settings that the master sends with each offer. */
 export function hearTerms(turn: TermsTurn, offers: readonly mesos.Offer[]): void {
   const { state, nowMs, hasAllTerms } = turn;
-  const latest = new Map(offers.map((it) => [it.allocation_info?.role ?? "*", it.rimrock_terms]));
+  const roleOf = (offer: mesos.Offer): string => offer.allocation_info?.role ?? "*";
+  const latest = new Map(offers.map((it) => [roleOf(it), it.rimrock_terms]));
   for (const [role, terms] of latest) {
     if (!hasAllTerms) state.personLimits.set(role, terms?.person_limit);
-    hearClaims(state, role, terms);
+    // Offers after a delivery may no longer list its claim, which still needs its part of the limit.
+    const delivered = offers.filter((it) => it.rimrock_terms?.claim_id && roleOf(it) === role);
+    const preempting = [...delivered.map((it) => it.rimrock_terms), terms].reduce(
+      (all, it) => Object.assign(all, it?.preempting),
+      {},
+    );
+    hearClaims(state, role, { ...terms, preempting });
   }
   const last = hasAllTerms ? undefined : offers.at(-1);
   if (last) state.pastUse.setHalfLife(last.rimrock_terms?.half_life_seconds, nowMs);
