@@ -139,7 +139,9 @@ function causeOf(state: MasterState, claim: ClaimRow, plan: PlanRow): CatchUp["c
   const { catchUp, obstacle } = plan;
   if (claim.together || claim.count === 1) {
     // The claim has the size of what it preempts, and more would be room that was freed for others.
-    if (reclaimingOf(state, claim) || claim.count > unitOf(claim)) return undefined;
+    // Holds must not end that right here, because catching up changes them in turn.
+    const reclaim = reclaimingOf(state, claim, { ignoresHolds: true });
+    if (reclaim || claim.count > unitOf(claim)) return undefined;
     const isPlannable = obstacle === undefined || catchUp !== undefined;
     return isPlannable && mostOf(claim) >= 2 * claim.count ? "MORE" : undefined;
   }

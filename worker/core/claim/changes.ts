@@ -3,7 +3,7 @@
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import type { AgentId } from "../../protocol/ids.ts";
 import { contains } from "../../resources/algebra.ts";
-import { isEmptyQuantities, quantitiesOf, quantityOf } from "../../resources/quantities.ts";
+import { isEmptyQuantities } from "../../resources/quantities.ts";
 import { topRole } from "../../resources/roles.ts";
 import type { Change } from "../../std/table.ts";
 import { holdsResources } from "../facts/task.ts";
@@ -11,6 +11,7 @@ import { sendPeopleTerms } from "../framework/built-in.ts";
 import type { ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
 import { preemptorOf } from "../state/index.ts";
 import type { Client, FrameworkRow, OfferRow, Rows, TableName, TaskRow } from "../state/rows.ts";
+import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
@@ -82,6 +83,8 @@ const noters: { readonly [T in TableName]?: Noter<Rows[T]> } = {
 
 export function noteChange(turn: Turn, change: Change): void {
   const { table, before, after } = change;
+  if (table === "task" || (table === "claim" && !(before && after)))
+    turn.state.claims.idleComparisons = 0;
   if (turn.state.claims.mayPreempt) notePreemption(turn, change);
   if (turn.state.tables.kept.size > 0) noteKeptChange(turn.state, change);
   if (turn.state.claims.borrowing.size > 0) wakeBorrowers(turn.state, change);
@@ -232,12 +235,16 @@ function reviewGuaranteedSpare(
   const guarantees =
     index.spareKeys.size > 0 ? tables.role.get(team)?.quota?.guarantees : undefined;
   if (guarantees === undefined || isEmptyQuantities(allocation.roleUse().bySpareWork(team))) return;
-  const size = quantitiesOf(task.resources);
-  const hasCrossed = Object.entries(guarantees).some(([kind, amount]) => {
-    const used = allocation.roleUse().usedBy(team, kind);
-    return used > amount && used - quantityOf(size, kind) <= amount;
-  });
-  for (const { agentId } of hasCrossed ? tables.hold.values() : []) claims.toFill.add(agentId);
+  const isAbove = Object.entries(guarantees).some(
+    ([kind, amount]) => allocation.roleUse().usedBy(team, kind) > amount,
+  );
+  const isSpare = (it: TaskRow): boolean => isSpareWork(it) && topRole(it.role) === team;
+  // A hold that waits for protected work has no known end.
+  for (const { agentId, readyMs } of isAbove ? tables.hold.values() : []) {
+    claims.work--;
+    if (readyMs === undefined && index.tasksOfAgent(agentId).some(isSpare))
+      claims.toFill.add(agentId);
+  }
 }
 
 /** While it had victims, the claim could not move to further spare work (`gainsByEvicting`). */

@@ -79,7 +79,7 @@ export function fill(turn: Turn, agentId: AgentId, exhausted: Set<string>): void
   claims.toLend.add(agentId);
 }
 
-/** Notes when the hold will be full. If never, the plan is incomplete and all its holds end. */
+/** Notes when the hold will be full. If never, the hold ends, and usually the whole plan. */
 function review(
   { state, nowMs }: Turn,
   hold: HoldRow,
@@ -98,7 +98,7 @@ function review(
   const atMs = mayHold ? fitter.readyMsOf(agent, hold.wanted, seen) : NEVER;
   state.claims.work -= HOLD_WORK;
   if (atMs === NEVER) {
-    // A claim that may hold for fewer instances keeps the room that it has preempted for.
+    // A claim that may hold for fewer instances keeps the room that its victims free elsewhere.
     const isPart = takesFewer(state, fitter.claim) && state.index.holdsOfClaim(key).length > 1;
     if (isPart && hold.readyMs === undefined && isOwed(state, key)) {
       state.tables.hold.delete(keyOf.hold(hold));

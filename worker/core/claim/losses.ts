@@ -8,6 +8,7 @@ import {
   addQuantities,
   containsQuantities,
   quantitiesOf,
+  quantityOf,
   scaleQuantities,
 } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
@@ -16,7 +17,7 @@ import type { Shift } from "../allocator/use-order.ts";
 import { unitOf } from "../facts/claim.ts";
 import { dominantShare } from "../facts/role.ts";
 import { holdsResources } from "../facts/task.ts";
-import type { ClaimRow } from "../state/claim-rows.ts";
+import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
@@ -41,16 +42,23 @@ export function lossesFor(state: MasterState, claim: ClaimRow, agentId?: AgentId
  */
 export function otherTeamsLosses(state: MasterState, claim: ClaimRow, agentId?: AgentId): Shift[] {
   const { allocation, index } = state;
-  const shareOf = (use: Quantities): number => dominantShare(use, allocation.total).share;
-  const size = shareOf(scaleQuantities(claim.resources, unitOf(claim)));
+  const size = scaleQuantities(claim.resources, unitOf(claim));
+  // Only the kinds that the claim needs count, because a GPU frees few CPUs.
+  const shareOf = (use: Quantities): number => {
+    const needed = Object.entries(size).map(([kind, it]) => [
+      kind,
+      Math.min(it, quantityOf(use, kind)),
+    ]);
+    return dominantShare(Object.fromEntries(needed), allocation.total).share;
+  };
   const isOfTeam = (task: TaskRow): boolean => topRole(task.role) === topRole(claim.role);
   const isAsLarge = (task: TaskRow): boolean =>
     isOfTeam(task) &&
     clientKey(task) !== clientKey(claim) &&
     holdsResources(task) &&
     endMsOf(state, task) !== NEVER &&
-    shareOf(quantitiesOf(task.resources)) >= size;
-  const holds = index.holdsOfClaim(keyOf.claim(claim)).slice(0, SAMPLED_HOLDS);
+    shareOf(quantitiesOf(task.resources)) >= shareOf(size);
+  const holds = sampledHolds(state, claim, agentId);
   const isBesideOne = holds.some((hold) => index.tasksOfAgent(hold.agentId).some(isAsLarge));
   return isBesideOne ? shiftsFor(state, claim, agentId, isOfTeam) : [];
 }
@@ -73,6 +81,14 @@ export function sizeShifts(state: MasterState, claim: ClaimRow): readonly Shift[
   return Array.from(clients.values(), (client) => ({ client, thousandths }));
 }
 
+/** Some of a gang's holds. Of another claim, the hold on the agent, or else its first. */
+function sampledHolds({ index }: MasterState, claim: ClaimRow, agentId?: AgentId): HoldRow[] {
+  const all = index.holdsOfClaim(keyOf.claim(claim));
+  return claim.together
+    ? all.slice(0, SAMPLED_HOLDS)
+    : all.filter((hold) => hold.agentId === (agentId ?? all[0]?.agentId));
+}
+
 /** What the owners of the tasks lose that must end for a gang, or for one instance on the agent. */
 function shiftsFor(
   state: MasterState,
@@ -81,9 +97,7 @@ function shiftsFor(
   isOwn: (task: TaskRow) => boolean,
 ): Shift[] {
   const all = state.index.holdsOfClaim(keyOf.claim(claim));
-  const holds = claim.together
-    ? all.slice(0, SAMPLED_HOLDS)
-    : all.filter((hold) => hold.agentId === (agentId ?? all[0]?.agentId));
+  const holds = sampledHolds(state, claim, agentId);
   const factor = claim.together ? -all.length / holds.length : -1;
   // A gang that catches up within its team does so at the leader's expense, whichever task ends.
   const leader = state.tables.plan.get(keyOf.claim(claim))?.catchUp?.leader;

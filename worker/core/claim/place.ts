@@ -210,18 +210,17 @@ function gangOpenings(turn: Turn, fitter: Fitter, agent: AgentRow, plain: Openin
   const [{ state }, { claim }] = [turn, fitter];
   if (!claim.together || plain.at(-1)?.readyMs !== UNKNOWN) return plain;
   // The end of its predecessor's member would fill the hold, and free what that had collected.
-  const own =
-    mostOf(claim) >= 2 * claim.count
-      ? [
-          ...state.index.tasksOfAgent(agent.id).filter(isNoGainFor(claim)),
-          ...deliveredOn(state, fitter, agent),
-        ]
-      : [];
+  const tasks = mostOf(claim) >= 2 * claim.count ? state.index.tasksOfAgent(agent.id) : undefined;
+  const own = tasks
+    ? [...tasks.filter(isNoGainFor(claim)), ...deliveredOn(state, fitter, agent)]
+    : [];
   let ranked = leaderFirst(turn, fitter, agent, { plain, staying: [] });
-  // Beside such a member, room is still better if other tasks may free it first.
-  if (own.length > 0 && state.allocation.isBelowShare(claim))
-    for (const kept of [0, fitter.instancesBeside(agent, own)])
-      ranked = rescoredBeyond(ranked, kept, penalized);
+  if (tasks && own.length > 0 && state.allocation.isBelowShare(claim)) {
+    const endless = tasks.filter((it) => holdsResources(it) && endMsOf(state, it) === NEVER);
+    const gains = fitter.instancesBeside(agent, [...new Set([...own, ...endless])]);
+    // Beside such a member, room that other tasks may free first is still the better one.
+    ranked = rescoredBeyond(rescoredBeyond(ranked, 0, penalized), gains, penalized);
+  }
   return [
     ...plain.filter(({ readyMs }) => readyMs !== UNKNOWN),
     ...ranked.filter(({ readyMs }) => readyMs === UNKNOWN),

@@ -61,10 +61,17 @@ export function setObstacle(
   if (JSON.stringify(known) !== JSON.stringify(obstacle)) updatePlan(state, claim, { obstacle });
 }
 
+/**
+ * The queue's order moves holds, which can change who catches up, and so the order again. Slowing
+ * such a cycle down lets a full hold be delivered, which ends it.
+ */
+const IDLE_COMPARISONS_MAX = 200;
+
 /** When shares may be compared again. In a large cluster, that is done only once a second. */
 export function sharesDueMs({ claims, tables }: MasterState): number {
   const isSmall = tables.claim.size + tables.framework.size + tables.agent.size <= FEW_AGENTS;
-  return isSmall ? 0 : Math.max(0, claims.positionedMs + REVIEW_INTERVAL_MS);
+  const isAtOnce = isSmall && claims.idleComparisons < IDLE_COMPARISONS_MAX;
+  return isAtOnce ? 0 : Math.max(0, claims.positionedMs + REVIEW_INTERVAL_MS);
 }
 
 /** Call it when shares, or the clients that want more, may have changed. */

@@ -43,7 +43,8 @@ export function noteRecentUse(turn: Turn, task: TaskRow): void {
     ? isSameSizeAs(successor)(task)
     : containsQuantities(size, quantitiesOf(known?.task.resources ?? []));
   if (!isAsLarge && known && !hasLapsed(turn, known)) return;
-  claims.recentUse.set(clientKey(task), { task, endMs: nowMs });
+  const members = membersOf(state, task, known);
+  claims.recentUse.set(clientKey(task), { task, members, endMs: nowMs });
   claims.work -= claims.ranks.size >> 2;
   for (const key of claims.ranks.keys()) {
     const claim = tables.claim.get(key);
@@ -121,14 +122,25 @@ export function takesTurns(state: MasterState, claim: ClaimRow): boolean {
   });
 }
 
-/** Whether a gang of the claim's client is ending, so that the claim needs nobody else's room. */
+/** Whether the claim's client has a gang that is as large, and is ending. */
 export function replacesOwnGang({ claims }: MasterState, claim: ClaimRow): boolean {
   const recent = claim.together ? claims.recentUse.get(clientKey(claim)) : undefined;
   return (
-    recent?.task.terms?.unit !== undefined &&
+    recent !== undefined &&
+    recent.members >= claim.count &&
     claims.positionedMs < recent.endMs + GANG_END_MS &&
     isSameSizeAs(claim)(recent.task)
   );
+}
+
+/** Only the first member's exit counts the others. */
+function membersOf({ claims, index }: MasterState, task: TaskRow, known?: RecentUse): number {
+  const unit = task.terms?.unit;
+  if (unit === undefined) return 1;
+  if (known?.task.terms?.unit === unit) return known.members;
+  const tasks = index.tasksOfFramework(task.frameworkId);
+  claims.work -= tasks.length >> 2;
+  return 1 + tasks.filter((it) => it.terms?.unit === unit && it.id !== task.id).length;
 }
 
 /** Undefined once the claim is gone, or its client runs as much again. */

@@ -304,6 +304,8 @@ class Planner {
     const [turn, state, claims] = [this.#turn, this.#state, this.#claims];
     const isDue = sharesDueMs(state) <= turn.nowMs;
     if (isDue) {
+      const isQuick = turn.nowMs < claims.positionedMs + REVIEW_INTERVAL_MS;
+      claims.idleComparisons = isQuick ? claims.idleComparisons + 1 : 0;
       claims.positionedMs = turn.nowMs;
       claims.work -= QUEUE_WORK * state.tables.framework.size;
       reviewPartialPlans(turn);

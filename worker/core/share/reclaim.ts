@@ -193,9 +193,11 @@ export class Reclaim {
   /** Whether the next task of `role`, which has one of these sizes, would exceed its fair share. */
   exceedsFairShare(role: string, sizes: readonly Quantities[]): boolean {
     const theirs = this.#fairShares.branchesOf(role).slice(0, this.common + 1);
-    const { use = {} } = theirs[this.common] ?? {};
+    const { use = {}, wanted } = theirs[this.common] ?? {};
     return this.#kinds.some((kind) => {
       const left = this.#protectedOf(theirs, kind) - quantityOf(use, kind);
+      // Without a claim, a role's fair share grows with its use, up to its weighted part.
+      if (!wanted?.has(kind)) return left < 0;
       return left <= 0 || (sizes.length > 0 && sizes.every((it) => quantityOf(it, kind) > left));
     });
   }

@@ -45,8 +45,8 @@ export function takenBackBy(state: MasterState, claim: ClaimRow): (role: string)
 }
 
 /**
- * The client's claims that may fit into its fair share, if this one is too large to reclaim. They
- * wait behind it, and would stop whatever wins a contest against it.
+ * The client's smaller claims, unless this one is reclaiming. They wait behind it, and may come to
+ * reclaim whatever wins a contest against it.
  */
 function smallerClaimsOf(state: MasterState, claim: ClaimRow): readonly ClaimRow[] {
   if (wantsGpus(claim)) return [];
@@ -54,7 +54,11 @@ function smallerClaimsOf(state: MasterState, claim: ClaimRow): readonly ClaimRow
     it.role === claim.role && !wantsGpus(it) && !containsQuantities(sizeOf(it), sizeOf(claim));
   const all = state.index.claimsOfFramework(claim.frameworkId);
   state.claims.work -= all.length >> 2;
-  const smaller = all.filter((it) => isSmaller(it) && isWaiting(state, it)).slice(0, EXAMINED_MAX);
+  const mayFit = (it: ClaimRow): boolean =>
+    state.tables.plan.get(keyOf.claim(it))?.obstacle?.type !== "TOO_LARGE";
+  const smaller = all
+    .filter((it) => isSmaller(it) && isWaiting(state, it) && mayFit(it))
+    .slice(0, EXAMINED_MAX);
   return smaller.length === 0 || reclaimOf(state, claim) ? [] : smaller;
 }
 
@@ -63,6 +67,7 @@ function wouldReclaimNext(state: MasterState, claim: ClaimRow, role: string): bo
   state.claims.work -= COMPARISON_WORK;
   const reclaim = new Reclaim(state, claim, partingDepth(partsOf(claim.role), partsOf(role)));
   if (reclaim.instances < unitOf(claim) || !reclaim.isRival(role)) return false;
+  state.claims.work -= state.claims.ranks.size >> 2;
   const theirs = candidatesIn(state, (it) => it.role === role).map(sizeOf);
   return reclaim.exceedsFairShare(role, theirs);
 }

@@ -61,6 +61,8 @@ export interface Precedence {
 
 /** A client's last large task, which has ended; see `claim/recent-use.ts`. */
 export interface RecentUse {
+  /** How many tasks its gang had when the first of them exited. */
+  readonly members: number;
   readonly task: TaskRow;
   /** The key of the claim for the next task of its size. */
   readonly successor?: string;
@@ -91,6 +93,8 @@ export class ClaimAgenda {
   /** By client, and by "gpus CLIENT": its place in the policy's order, and when that was read. */
   positions: ReadonlyMap<string, number> = new Map();
   positionedMs = Number.NEGATIVE_INFINITY;
+  /** How often it has been read in quick succession, while no task or claim came or went. */
+  idleComparisons = 0;
   /** When to order the queue again, and to look at all claims again because agents changed. */
   queueDueMs: number | undefined = 0;
   shapeDueMs: number | undefined = 0;
