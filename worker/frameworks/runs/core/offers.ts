@@ -59,10 +59,9 @@ export function hearTerms(turn: TermsTurn, offers: readonly mesos.Offer[]): void
     if (!hasAllTerms) state.personLimits.set(role, terms?.person_limit);
     // Offers after a delivery may no longer list its claim, which still needs its part of the limit.
     const delivered = offers.filter((it) => it.rimrock_terms?.claim_id && roleOf(it) === role);
-    const preempting = [...delivered.map((it) => it.rimrock_terms), terms].reduce(
-      (all, it) => Object.assign(all, it?.preempting),
-      {},
-    );
+    const preempting: Record<string, number> = {};
+    for (const it of [...delivered.map((offer) => offer.rimrock_terms), terms])
+      Object.assign(preempting, it?.preempting);
     hearClaims(state, role, { ...terms, preempting });
   }
   const last = hasAllTerms ? undefined : offers.at(-1);

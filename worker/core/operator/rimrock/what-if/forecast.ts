@@ -21,7 +21,7 @@ import { canReserve } from "../../../claim/reserving.ts";
 import { openingsBy } from "../../../claim/resize.ts";
 import { countIn } from "../../../claim/team-choice.ts";
 import { isOwed } from "../../../facts/claim.ts";
-import { noticeOf, outranks } from "../../../facts/role.ts";
+import { noticeOf, outranks, prioritiesOf } from "../../../facts/role.ts";
 import { holdsResources } from "../../../facts/task.ts";
 import { resourcesOf, runningOn, runsUnder } from "../../../offer/loan.ts";
 import { isOrdinary } from "../../../offer/offer.ts";
@@ -90,16 +90,20 @@ export function forecast(
   // Only a stored claim counts toward its role's fair share, and so lowers those of the others.
   for (const it of lasting) claim.put(it.claim);
   readPositions(state);
-  const reached: Progress[] = [];
-  for (const { wish, progress } of all) {
+  const done = new Set<Progress>();
+  // A more urgent service preempts first, which may bring its victims' team down to its fair share.
+  const inOrder = all.toSorted((a, b) => byPriority(state, a.progress.claim, b.progress.claim));
+  for (const { wish, progress } of inOrder) {
     if (state.claims.work <= 0) break;
     const mark = state.changes.length;
     if (wish.stops_first) stopOld(state, progress, 1);
     advance(turn, progress, lasting);
     advanceLater(turn, progress, lasting);
     if (wish.is_temporary) undoFrom(state, mark);
-    reached.push(progress);
+    done.add(progress);
   }
+  const end = all.findIndex(({ progress }) => !done.has(progress));
+  const reached = all.slice(0, end < 0 ? undefined : end).map(({ progress }) => progress);
   if (lasting.length > 1) advanceAfterNotices(turn, lasting);
   const contested = reached.filter((it) => mayWinContest(turn, it));
   undoFrom(state, 0);
@@ -107,6 +111,14 @@ export function forecast(
     ...roomOf(state, it),
     ...(contested.includes(it) && { is_contested: true }),
   }));
+}
+
+function byPriority(state: MasterState, a: ClaimRow, b: ClaimRow): number {
+  const [ofA, ofB] = [prioritiesOf(state, a.role), prioritiesOf(state, b.role)];
+  const depth = (ofA.length > ofB.length ? ofA : ofB).findIndex(
+    (_, at) => (ofA[at] ?? 0) !== (ofB[at] ?? 0),
+  );
+  return (ofB[depth] ?? 0) - (ofA[depth] ?? 0);
 }
 
 /** Whether it lacks room that a contest could take from holds. Nothing tells if one will open. */
