@@ -3,7 +3,7 @@
 import { mayBorrowOnce, quarterOf } from "../../model/when-full.ts";
 import { fallbackCount, type Replicas } from "../lifecycle/replicas.ts";
 import { isWaiting } from "../rows/instance-facts.ts";
-import type { InstanceRow } from "../rows.ts";
+import type { InstanceRow, TargetRow } from "../rows.ts";
 import type { Turn } from "../turn.ts";
 import { underWay } from "./stalls.ts";
 
@@ -29,13 +29,17 @@ export function reviewHadCount({ state, dirty }: Turn, replicas: Replicas): void
     (displaced.size + unreachable > 0 || isAwaiting) && !definition.spec.rimrock.everyAgent;
   if (!isLeaving && target.hadCount === undefined) return;
   const placed = placedCount(replicas);
-  const restarting = unsettled.filter((it) => target.kept && isWaiting(it) && it.incarnation > 0);
-  const before = target.hadCount ?? launchedCount(all) + restarting.length;
+  const before = target.hadCount ?? launchedCount(all) + restartingCount(target, unsettled);
   const had = Math.min(target.count, Math.max(placed, before));
   const hadCount = isLeaving || placed < had || fallbackCount(replicas) > 0 ? had : undefined;
   if (hadCount === target.hadCount) return;
   state.targets.put({ ...target, hadCount });
   dirty.add(target.id);
+}
+
+/** Instances that have crashed, and wait to restart in the room that is kept for them. */
+export function restartingCount({ kept }: TargetRow, instances: readonly InstanceRow[]): number {
+  return kept ? instances.filter((it) => isWaiting(it) && it.incarnation > 0).length : 0;
 }
 
 /**
