@@ -363,7 +363,14 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       bug: "a run lost its victim's room, and then its person's limit, with another hold",
     },
     { seed: 261128, bug: "a drain's plan let a service preempt before a more urgent one" },
-    { seed: 264299, bug: "a service lost the room of a machine while another instance was restarting" },
+    {
+      seed: 264299,
+      bug: "a service lost the room of a machine while another instance was restarting",
+    },
+    {
+      seed: 261490,
+      bug: "a contest started a service that another team's waiting runs preempted at once",
+    },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },

@@ -15,7 +15,7 @@ import type { Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { notShared } from "../../resources/shared.ts";
 import { applyRules } from "../allocator/rules.ts";
-import { unitOf } from "../facts/claim.ts";
+import { mostOf, unitOf } from "../facts/claim.ts";
 import { noticeOf, outranks } from "../facts/role.ts";
 import { CONTEST_ANSWER_MS, isUnresponsive } from "../offer/backoff.ts";
 import type { Contest } from "../state/claim-agenda.ts";
@@ -248,25 +248,27 @@ function askNext(
 }
 
 /**
- * Whether a more urgent sibling waits for such room, and has not been asked. It may be kept out of
- * the contest, as by another team's right to reclaim, and would then preempt the winner at once.
+ * Whether a more urgent role waits for such room, and has not been asked. The policy or another
+ * team's right to reclaim may keep it out of the contest, and it would preempt the winner at once.
  */
 function wouldBePreempted(
   state: MasterState,
   { role }: Client,
   { agent, room, asked }: { agent: AgentRow; room: Resources; asked: readonly string[] },
 ): boolean {
-  const { claims, tables } = state;
+  const { claims, index, tables } = state;
   if (!claims.mayPreempt || noticeOf(tables.role, role) === undefined) return false;
   claims.work -= claims.ranks.size >> 2;
   return [...claims.ranks.keys()].some((key) => {
     const claim = tables.claim.get(key);
-    if (!claim || topRole(claim.role) !== topRole(role) || !outranks(state, claim.role, role))
-      return false;
+    if (!claim || !outranks(state, claim.role, role)) return false;
     const { declines, obstacle } = tables.plan.get(key) ?? {};
     if (declines || obstacle || asked.includes(clientKey(claim))) return false;
     const fitter = new Fitter(state, claim);
-    return fitter.accepts(agent) && fitter.instancesIn(room) >= unitOf(claim);
+    if (!fitter.accepts(agent) || fitter.instancesIn(room) < unitOf(claim)) return false;
+    if (topRole(claim.role) === topRole(role)) return true;
+    const held = index.holdsOfClaim(key).reduce((sum, it) => sum + fitter.instancesHeld(it), 0);
+    return held < mostOf(claim);
   });
 }
 
