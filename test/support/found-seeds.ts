@@ -371,6 +371,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 261490,
       bug: "a contest started a service that another team's waiting runs preempted at once",
     },
+    { seed: 262211, bug: "the judge took a replacement for healthy during its warm-up" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },

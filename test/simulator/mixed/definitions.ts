@@ -18,6 +18,7 @@ const START_MS = Date.UTC(2026, 0, 1);
 const GPU_SHARE = "nvidia.com/gpu.shared";
 /** More launches of one instance are a loop, even if the planner has slowed it down. */
 const LAUNCHES_MAX = 16;
+export const HEALTH_CHECK_SECONDS = 10;
 /** This version of a service never becomes healthy, and replaces half of the instances at once. */
 export const BROKEN = {
   version: VERSIONS.broken,
@@ -116,7 +117,7 @@ export function serviceOf(work: Work, now: Moment) {
     ...(volume && { volumes: [{ name: "data", size: "100M" }] }),
     ...(onePerHost && { constraints: [["hostname", "UNIQUE"]] }),
     instances: kind === "pool" ? 1 : now.wanted(work),
-    ...(work.warmUp && { healthChecks: [{ path: "/", intervalSeconds: 10 }] }),
+    ...(work.warmUp && { healthChecks: [{ path: "/", intervalSeconds: HEALTH_CHECK_SECONDS }] }),
     ...(work.waitsFor === "health" && {
       healthChecks: [{ path: "/", gracePeriodSeconds: SLOW.declared }],
     }),

@@ -1,6 +1,7 @@
 /** All judges, by the word with which they report. Those of limits and reports are in this file. */
 
 import { sum, unique } from "../../core/fair-shares/stories/story.ts";
+import { HEALTH_CHECK_SECONDS } from "./definitions.ts";
 import { borrowedIn, judgeDeadlines, judgeUpdates } from "./deploys.ts";
 import { amountOf, Moment, type Placed, slotsFor, unitOf } from "./moment.ts";
 import { judgePlans, judgeRetirements } from "./plans.ts";
@@ -180,6 +181,9 @@ function hasRecovered(moments: Moments, now: Moment, work: Work): boolean {
   const isWarming = (it: Placed) =>
     it.version > 0 && now.at < it.start + SLOW.takes + REPORT_SECONDS;
   if (work.waitsFor === "health" && now.tasksOf(work).some(isWarming)) return false;
+  // A replacement that starts at once leaves no gap, but serves only after its warm-up.
+  const isCold = (it: Placed) => now.at < it.start + work.warmUp + HEALTH_CHECK_SECONDS;
+  if (work.warmUp && now.tasksOf(work).every(isCold)) return false;
   // An instance gets no requests during its notice.
   const hasNotice = (it: Placed) =>
     it.state === "killed" && it.end <= now.at + now.notice(work) + 1;
