@@ -372,6 +372,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       bug: "a contest started a service that another team's waiting runs preempted at once",
     },
     { seed: 262211, bug: "the judge took a replacement for healthy during its warm-up" },
+    { seed: 265374, bug: "the judge took a late rolling update for a loop of preemptions" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },

@@ -71,10 +71,12 @@ export function* judgeLoops(moments: Moments) {
     const own = window.at(-1).started(work);
     const kills = own
       .filter((it) => it.state === "killed" && first.at < it.end && it.end < TIMES.release)
-      .map((it) => it.end)
-      .sort((a, b) => a - b);
-    const rounds = kills.filter((at, index) =>
-      own.some(({ start }) => kills[index - 1] <= start && start < at),
+      .sort((a, b) => a.end - b.end);
+    // A rolling update also starts and stops in turn, but it starts a newer version.
+    const rounds = kills.filter(({ end, version }, index) =>
+      own.some(
+        (it) => kills[index - 1]?.end <= it.start && it.start < end && !(it.version > version),
+      ),
     );
     if (rounds.length >= LOOP_ROUNDS + arrivals)
       yield `${work.name} was started and preempted in turn ${rounds.length} times`;

@@ -139,7 +139,7 @@ function causeOf(state: MasterState, claim: ClaimRow, plan: PlanRow): CatchUp["c
   const { catchUp, obstacle } = plan;
   if (claim.together || claim.count === 1) {
     // The claim has the size of what it preempts, and more would be room that was freed for others.
-    // Holds must not end that right here, because catching up changes them in turn.
+    // Holds are ignored, because catching up changes them.
     const reclaim = reclaimingOf(state, claim, { ignoresHolds: true });
     if (reclaim || claim.count > unitOf(claim)) return undefined;
     const isPlannable = obstacle === undefined || catchUp !== undefined;

@@ -226,11 +226,12 @@ function taskChanged(turn: Turn, before?: TaskRow, after?: TaskRow): void {
   if (old !== 0) retryPaused(turn);
 }
 
+/** By turn, which has one array of Changes. All its launches precede the planner. */
+const reviewedTeams = new WeakMap<readonly Change[], Set<string>>();
+
 /** A launch above its team's guarantee may leave spare work on other agents unprotected. */
-function reviewGuaranteedSpare(
-  { allocation, claims, index, tables }: MasterState,
-  task: TaskRow,
-): void {
+function reviewGuaranteedSpare(state: MasterState, task: TaskRow): void {
+  const { allocation, changes, claims, index, tables } = state;
   const team = topRole(task.role);
   const guarantees =
     index.spareKeys.size > 0 ? tables.role.get(team)?.quota?.guarantees : undefined;
@@ -238,9 +239,12 @@ function reviewGuaranteedSpare(
   const isAbove = Object.entries(guarantees).some(
     ([kind, amount]) => allocation.roleUse().usedBy(team, kind) > amount,
   );
+  const reviewed = reviewedTeams.get(changes) ?? new Set();
+  if (!isAbove || reviewed.has(team)) return;
+  reviewedTeams.set(changes, reviewed.add(team));
   const isSpare = (it: TaskRow): boolean => isSpareWork(it) && topRole(it.role) === team;
   // A hold that waits for protected work has no known end.
-  for (const { agentId, readyMs } of isAbove ? tables.hold.values() : []) {
+  for (const { agentId, readyMs } of tables.hold.values()) {
     claims.work--;
     if (readyMs === undefined && index.tasksOfAgent(agentId).some(isSpare))
       claims.toFill.add(agentId);

@@ -267,6 +267,7 @@ function wouldBePreempted(
     const fitter = new Fitter(state, claim);
     if (!fitter.accepts(agent) || fitter.instancesIn(room) < unitOf(claim)) return false;
     if (topRole(claim.role) === topRole(role)) return true;
+    if (claims.atLimit.has(key)) return false;
     const held = index.holdsOfClaim(key).reduce((sum, it) => sum + fitter.instancesHeld(it), 0);
     return held < mostOf(claim);
   });

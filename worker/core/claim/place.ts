@@ -127,7 +127,7 @@ function lagsWhileReclaiming(state: MasterState, fitter: Fitter): boolean {
     return false;
   const lags =
     lagging.get(fitter) ??
-    (reclaimingOf(state, claim) !== undefined &&
+    (reclaimingOf(state, claim, { ignoresHolds: true }) !== undefined &&
       new Colleagues(state).lagOf(claim).with(scaleQuantities(claim.resources, 2)) >= 0);
   lagging.set(fitter, lags);
   return lags;

@@ -56,7 +56,10 @@ export function delayOf({ waitMs, noticeMs }: Preemption): number {
   return waitMs + noticeMs;
 }
 
-/** The demands compete in order. Empty if nothing is preemptible or held, or if the call fails. */
+/**
+ * The demands compete by priority, and then in order. Empty if nothing is preemptible or held, or
+ * if the call fails.
+ */
 export async function forecast(
   context: FitContext,
   demands: readonly Demand[],

@@ -36,6 +36,8 @@ import type { Turn } from "../../../state/turn.ts";
 
 /** In the allocator's steps. The wishes that it does not reach get no forecast. */
 const WORK_MOST = 2_000_000;
+/** Only the first wishes are ordered by priority, so that later ones cannot use up their work. */
+const SORTED_MAX = 16;
 
 export interface ServiceWish extends Omit<rimrock.WhatIfService, "claim"> {
   readonly claim: AskedClaim;
@@ -92,7 +94,11 @@ export function forecast(
   readPositions(state);
   const done = new Set<Progress>();
   // A more urgent service preempts first, which may bring its victims' team down to its fair share.
-  const inOrder = all.toSorted((a, b) => byPriority(state, a.progress.claim, b.progress.claim));
+  const urgent = all
+    .slice(0, SORTED_MAX)
+    .filter(({ wish }) => !wish.is_temporary)
+    .sort((a, b) => byPriority(state, a.progress.claim, b.progress.claim));
+  const inOrder = all.map((it) => (it.wish.is_temporary ? it : (urgent.shift() ?? it)));
   for (const { wish, progress } of inOrder) {
     if (state.claims.work <= 0) break;
     const mark = state.changes.length;
