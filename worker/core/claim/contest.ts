@@ -36,6 +36,7 @@ import {
   spendPrecedence,
   winPrecedence,
 } from "./precedence.ts";
+import { isCoveredByQuota } from "./quota-victims.ts";
 import { isFull } from "./standing.ts";
 
 /** No offer is made later than this in a contest, however many clients are left to ask. */
@@ -267,9 +268,9 @@ function wouldBePreempted(
     const fitter = new Fitter(state, claim);
     if (!fitter.accepts(agent) || fitter.instancesIn(room) < unitOf(claim)) return false;
     if (topRole(claim.role) === topRole(role)) return true;
-    if (claims.atLimit.has(key)) return false;
     const held = index.holdsOfClaim(key).reduce((sum, it) => sum + fitter.instancesHeld(it), 0);
-    return held < mostOf(claim);
+    const next = { count: held + unitOf(claim), horizon: "NOW" } as const;
+    return held < mostOf(claim) && isCoveredByQuota(state, claim, next);
   });
 }
 

@@ -79,11 +79,10 @@ function aheadOf(
     mayWantGpus(state, client) ||
     outranks(state, client.role, claim.role);
   const isTakenBack = takenBackBy(state, claim);
-  const mayGoFirst = (client: Client): boolean =>
-    isRival(client) &&
-    (precedence?.ahead.has(clientKey(client)) ?? true) &&
-    !outranks(state, claim.role, client.role) &&
-    !isTakenBack(client.role);
+  const hasPassed = (client: Client): boolean => precedence?.ahead.has(clientKey(client)) === false;
+  const mayCompete = (client: Client): boolean =>
+    isRival(client) && !outranks(state, claim.role, client.role) && !isTakenBack(client.role);
+  const mayGoFirst = (client: Client): boolean => !hasPassed(client) && mayCompete(client);
   // Both readings must see the same lottery.
   const seed = terms.random.below(2 ** 31);
   const recent = recentShifts(state);
@@ -96,7 +95,9 @@ function aheadOf(
     }
     return found;
   });
-  const takers = takersOf(state, claim).filter((it) => order.wantsOffers(it) && mayGoFirst(it));
+  const takers = takersOf(state, claim, hasPassed).filter(
+    (it) => order.wantsOffers(it) && mayCompete(it),
+  );
   if (!terms.shifts?.length || ahead.size === 0) return joined([...ahead], takers);
   // The shifts decide only whether the claim waits. Current and recent use decide who goes instead.
   return order.read({ shifts: recent, random: prng(seed), tied: [claim], ties }, (clients) => {

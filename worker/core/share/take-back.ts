@@ -22,11 +22,19 @@ const EXAMINED_MAX = 8;
 /** What one such comparison costs, in the allocator's steps. */
 const COMPARISON_WORK = 20;
 
-/** The clients whose claims would reclaim the next task of this claim. */
-export function takersOf(state: MasterState, claim: ClaimRow): readonly Client[] {
+/**
+ * The clients whose claims would reclaim the next task of this claim. One that the claim `hasPassed`
+ * counts only if that task exceeds the fair share, or a large claim might never be complete.
+ */
+export function takersOf(
+  state: MasterState,
+  claim: ClaimRow,
+  hasPassed: (client: Client) => boolean = () => false,
+): readonly Client[] {
   if (!isOn(state) || !isPreemptible(state, claim.role) || wantsGpus(claim)) return [];
   return candidatesIn(state, (it) => it.role !== claim.role && usesOtherKinds(state, it))
     .filter((it) => wouldTakeBack(state, it, claim.role))
+    .filter((it) => !hasPassed(it) || wouldReclaimNext(state, it, claim.role))
     .map(({ frameworkId, role }) => ({ frameworkId, role }));
 }
 

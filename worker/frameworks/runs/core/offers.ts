@@ -57,7 +57,7 @@ export function hearTerms(turn: TermsTurn, offers: readonly mesos.Offer[]): void
   const latest = new Map(offers.map((it) => [roleOf(it), it.rimrock_terms]));
   for (const [role, terms] of latest) {
     if (!hasAllTerms) state.personLimits.set(role, terms?.person_limit);
-    // Offers after a delivery may no longer list its claim, which still needs its part of the limit.
+    // Offers after a delivery may omit its claim, which still needs its part of the limit.
     const delivered = offers.filter((it) => it.rimrock_terms?.claim_id && roleOf(it) === role);
     const preempting: Record<string, number> = {};
     for (const it of [...delivered.map((offer) => offer.rimrock_terms), terms])
