@@ -373,6 +373,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     },
     { seed: 262211, bug: "the judge took a replacement for healthy during its warm-up" },
     { seed: 265374, bug: "the judge took a late rolling update for a loop of preemptions" },
+    { seed: 265680, bug: "a run preempted, and then had to wait behind its person's larger run" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },

@@ -120,7 +120,8 @@ export class PersonLimits {
       const tooLarge = limited.find(({ each, limit }) => count * each > limit);
       const reached = limited.filter(({ each, limit, used }) => used + count * each > limit);
       // Otherwise the person's smaller runs would take whatever their ended ones leave.
-      const awaited = limited.find((it) => firsts.has(keyOf(it)));
+      // But one that is preempting goes on, or its victims would end for nothing.
+      const awaited = limited.find((it) => firsts.has(keyOf(it)) && !this.#isPreempting(run));
       const crowded = limited.find(
         ({ each, limit, used, kept }) => used + kept + count * each > limit,
       );
@@ -162,8 +163,7 @@ export class PersonLimits {
    */
   #keptFrom(run: RunRow): readonly Kept[] {
     const preempting = this.#preemptingOf(run);
-    if (preempting.length > 0)
-      return preempting.some((it) => standsFor(it.run, run)) ? [] : preempting;
+    if (preempting.length > 0) return this.#isPreempting(run) ? [] : preempting;
     const heads = this.#queue.waitingIn(run.role)?.headsOf(personKey(run));
     const first = heads?.find((it) => this.#collectsRoom(it));
     const isAhead =
@@ -187,6 +187,10 @@ export class PersonLimits {
       ([name, limit]) =>
         startsAtOnce(run) * countedOf(amountsOf(run), name) <= Math.round(1_000 * limit),
     );
+  }
+
+  #isPreempting(run: RunRow): boolean {
+    return this.#preemptingOf(run).some((it) => standsFor(it.run, run));
   }
 
   /** The runs of this one's person for which tasks are being stopped. */
