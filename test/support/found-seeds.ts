@@ -374,6 +374,10 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 262211, bug: "the judge took a replacement for healthy during its warm-up" },
     { seed: 265374, bug: "the judge took a late rolling update for a loop of preemptions" },
     { seed: 265680, bug: "a run preempted, and then had to wait behind its person's larger run" },
+    {
+      seed: 266009,
+      bug: "a service took the quota that was delivered for another, which was backing off",
+    },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },

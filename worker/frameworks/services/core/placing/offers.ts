@@ -24,7 +24,7 @@ export function handleOffers(
   pool: OfferPool<Author>,
   offers: readonly mesos.Offer[],
 ): void {
-  const { session, index } = turn.state;
+  const { session, index, targets } = turn.state;
   const sites = pool.roles().flatMap((role) => pool.sites(role));
   deferReplacements(turn, sites);
   const tunneling = new Set(
@@ -42,19 +42,25 @@ export function handleOffers(
     launchBackupTasks(turn, pool);
   }
   const budget = { bytesLeft: STEP_BYTES };
+  // A delivery may use the quota that is kept for its service, which no other service may take.
+  const withheld = new Set<string>();
   for (const [claimId, [offer]] of session.batch.deliveries) {
     const id = serviceOfClaim(claimId);
     const role = offer?.allocation_info?.role ?? ANY_ROLE;
     if (index.wantingOfRole.get(role).has(id)) placeService(turn, pool, { id, role, budget });
     if (isKept && offer) noteInvitation(turn, id, { role, agentId: offer.agent_id.value });
+    const { kept, hadCount } = targets.get(id) ?? {};
+    if (kept && hadCount !== undefined && session.batch.unused.has(claimId)) withheld.add(role);
   }
   for (const role of isKept ? [] : pool.roles()) {
     let left = WORK_PER_TURN;
-    const isServed = index.line.serve(role, fingerprintsOf(turn, offers, role), (id) => {
-      if (left <= 0 || budget.bytesLeft <= 0) return false;
-      left -= WORK_PER_SERVICE + placeService(turn, pool, { id, role, budget });
-      return true;
-    });
+    const isServed =
+      !withheld.has(role) &&
+      index.line.serve(role, fingerprintsOf(turn, offers, role), (id) => {
+        if (left <= 0 || budget.bytesLeft <= 0) return false;
+        left -= WORK_PER_SERVICE + placeService(turn, pool, { id, role, budget });
+        return true;
+      });
     if (!isServed) session.revive(role);
   }
 }
