@@ -378,6 +378,10 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 266009,
       bug: "a service took the quota that was delivered for another, which was backing off",
     },
+    {
+      seed: 266317,
+      bug: "a run stopped evicting, because it had declined agents that had just returned",
+    },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },

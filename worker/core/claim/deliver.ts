@@ -1,6 +1,7 @@
 /** Turns held room into offers, despite filters and the offer cap, and books the answers. */
 
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
+import { RETURN_WINDOW_MS } from "../../protocol/runs/batch.ts";
 import { add, resourcesFor, subtract } from "../../resources/algebra.ts";
 import { isReservedForInstance } from "../../resources/conversion.ts";
 import { isMetered } from "../../resources/quantities.ts";
@@ -156,7 +157,10 @@ export function deliveryEnded(turn: Turn, offer: OfferRow): void {
     }
   } else if (answer === "DECLINED" && plan.pausedMs === undefined) {
     const pausedMs = pauseEndMs(offer, { declines: plan.declines, nowMs });
-    tables.plan.put({ ...plan, offered, declines: plan.declines + 1, pausedMs });
+    // Beside an agent that has just returned, runs still wait for their unreachable instances.
+    const returnedMs = tables.agent.get(offer.agentId)?.returnedMs ?? -Infinity;
+    const declines = plan.declines + Number(nowMs >= returnedMs + RETURN_WINDOW_MS);
+    tables.plan.put({ ...plan, offered, declines, pausedMs });
     drawTicket(state, claim);
   } else tables.plan.put({ ...plan, offered });
   if (answer === undefined && claim.together) claims.toRescind.add(key);
