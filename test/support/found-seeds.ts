@@ -382,6 +382,10 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 266317,
       bug: "a run stopped evicting, because it had declined agents that had just returned",
     },
+    {
+      seed: 267187,
+      bug: "the judge took a service for well that had no instance on a fleet's only machine",
+    },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },

@@ -184,6 +184,9 @@ function hasRecovered(moments: Moments, now: Moment, work: Work): boolean {
   // A replacement that starts at once leaves no gap, but serves only after its warm-up.
   const isCold = (it: Placed) => now.at < it.start + work.warmUp + HEALTH_CHECK_SECONDS;
   if (work.warmUp && now.tasksOf(work).every(isCold)) return false;
+  // `lacking` counts only fixed machines, and a guarantee may take all of a fleet's.
+  const isOnFleetOnly = work.kind === "daemon" && now.fixed.length === 0 && now.running.length > 0;
+  if (isOnFleetOnly && now.tasksOf(work).length === 0) return false;
   // An instance gets no requests during its notice.
   const hasNotice = (it: Placed) =>
     it.state === "killed" && it.end <= now.at + now.notice(work) + 1;
