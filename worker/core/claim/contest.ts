@@ -36,7 +36,7 @@ import {
   spendPrecedence,
   winPrecedence,
 } from "./precedence.ts";
-import { isCoveredByQuota } from "./quota-victims.ts";
+import { leftByLimit } from "./quota-victims.ts";
 import { isFull } from "./standing.ts";
 
 /** No offer is made later than this in a contest, however many clients are left to ask. */
@@ -269,8 +269,12 @@ function wouldBePreempted(
     if (!fitter.accepts(agent) || fitter.instancesIn(room) < unitOf(claim)) return false;
     if (topRole(claim.role) === topRole(role)) return true;
     const held = index.holdsOfClaim(key).reduce((sum, it) => sum + fitter.instancesHeld(it), 0);
-    const next = { count: held + unitOf(claim), horizon: "NOW" } as const;
-    return held < mostOf(claim) && isCoveredByQuota(state, claim, next);
+    if (held >= mostOf(claim)) return false;
+    if (tables.role.get(topRole(claim.role))?.quota === undefined) return true;
+    claims.work -= tables.hold.size + tables.offer.size;
+    return Object.entries(leftByLimit(state, claim, [], "NOW")).every(
+      ([kind, left]) => left >= (held + unitOf(claim)) * quantityOf(claim.resources, kind),
+    );
   });
 }
 

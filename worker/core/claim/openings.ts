@@ -21,6 +21,7 @@ import { takesWork } from "../facts/fleet.ts";
 import { isGpu, wantsGpus } from "../facts/gpus.ts";
 import { lacksIn, strictIsolation } from "../facts/isolation.ts";
 import { admits, constraintsOf, storedConstraints } from "../facts/offer-constraints.ts";
+import { dominantShare } from "../facts/role.ts";
 import { holdsResources } from "../facts/task.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { Opening } from "../state/claim-agenda.ts";
@@ -440,9 +441,21 @@ export class Fitter {
       if (wanted === undefined) continue;
       const { passed } = state.claims;
       const isPassed = passed.size > 0 && passed.has(claimKey(hold.frameworkId, hold.claimId));
-      room = this.#without(room, isPassed ? hold.resources : wanted);
+      room = this.#without(room, isPassed ? this.#leftToPassed(hold, agent) : wanted);
     }
     return room;
+  }
+
+  /**
+   * A hold that waits indefinitely for more memory may have all that is free. A claim for CPUs
+   * would then stop a whole task for each instance's memory, and leave that task's CPUs idle.
+   */
+  #leftToPassed({ readyMs, resources, wanted }: HoldRow, { total }: AgentRow): Resources {
+    const isMemory = ({ name }: Resource): boolean => name === "mem";
+    const awaitsMemory = readyMs === undefined && without(wanted, resources).some(isMemory);
+    if (!awaitsMemory) return resources;
+    const { dominant } = dominantShare(this.claim.resources, quantitiesOf(total));
+    return dominant === "cpus" ? resources.filter((it) => !isMemory(it)) : resources;
   }
 
   /** How much of these resources of the agent the claim could use. */

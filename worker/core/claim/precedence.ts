@@ -227,7 +227,9 @@ export function promoteOverdue({ state, nowMs, random }: Turn): void {
       continue;
     if (runsSameSize(state, claim)) updatePlan(state, claim, { waitsSinceMs: nowMs });
     else {
-      const ahead = aheadOf(state, claim, { random });
+      const ahead = aheadOf(state, claim, { random }).filter(
+        (it) => precedence?.ahead.has(clientKey(it)) ?? true,
+      );
       const higher = ahead.filter(({ role }) => outranks(state, role, claim.role));
       // It must not pass the claims that have got precedence meanwhile.
       if (higher.length < ahead.length) claims.precedences.delete(key);
@@ -243,8 +245,11 @@ function setPrecedence(
   terms: Pick<Precedence, "isFirstOfSize" | "isFirm" | "reclaimsAt" | "followedPast">,
 ): void {
   claims.work -= ORDER_WORK * clients.length;
-  const number = claims.precedences.get(key)?.number ?? ++claims.lastPrecedenceNumber;
-  claims.precedences.set(key, { ahead: new Set(clients.map(clientKey)), ...terms, number });
+  const known = claims.precedences.get(key);
+  const number = known?.number ?? ++claims.lastPrecedenceNumber;
+  // A client that has been passed goes first only while it would reclaim (`takersOf`).
+  const ahead = clients.map(clientKey).filter((it) => known?.ahead.has(it) ?? true);
+  claims.precedences.set(key, { ahead: new Set(ahead), ...terms, number });
 }
 
 /**

@@ -1,7 +1,7 @@
 /**
  * Lets a claim replace tasks of its own team although other teams' claims wait for those tasks. The
- * swap changes no team's share, so the claim passes them, and leaves them what they have collected.
- * Behind them, it would have to preempt for them too.
+ * swap changes no team's share, so the claim passes them, and leaves them what they have collected,
+ * except for some memory (`openings.ts`). Behind them, it would have to preempt for them too.
  */
 
 import { topRole } from "../../resources/roles.ts";
