@@ -30,6 +30,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
   "test/core/fair-shares/fair-shares.slow.test.ts": [
     { seed: 38405, bug: "a claim that catches up was cut down to the room of its own task" },
     { seed: 32469, bug: "a subrole stopped whole tasks for the memory that a passed hold had" },
+    { seed: 32672, bug: "the judge took one correction after past use had shifted for a loop" },
     { seed: 37010, bug: "a gang that catches up kept waiting for the room of its team's gangs" },
     { seed: 37086, bug: "a gang lost the room of its predecessor, whose members ended in turn" },
     { seed: 37442, bug: "two subroles' large tasks both started, and left another team nothing" },

@@ -171,7 +171,13 @@ function countVictims(story: Story, attempts: readonly Attempt[], { from, to }, 
   const fillsGap = ({ queue: { role }, start }: Attempt) =>
     useOf(within(before, role)).cpus >= dueOf(story, role, start).cpus &&
     within(victims, role).every(({ preempted }) => preempted > start);
-  if (isEndless && victims.some((it) => it.start > first && !fillsGap(it)))
+  // Past use shifts the fair shares, so one later round may correct what the first has started.
+  const rounds = unique(victims.map(({ preempted }) => Math.round(preempted)));
+  const isCorrected = ({ queue: { role }, start }: Attempt) =>
+    story.halfLifeSeconds !== undefined &&
+    rounds.length === 2 &&
+    useOf(within(runningAt(attempts, start + 1), role)).cpus > dueOf(story, role, start).cpus;
+  if (isEndless && victims.some((it) => it.start > first && !fillsGap(it) && !isCorrected(it)))
     outcome.failures.push(`rule 3: after ${from} s, roles take turns at preempting each other`);
   const fitsAgain = (victim: Attempt) => {
     const use = useOf([victim, ...after.filter(({ agent }) => agent === victim.agent)]);
