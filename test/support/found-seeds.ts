@@ -389,6 +389,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 267187,
       bug: "the judge took a service for well that had no instance on a fleet's only machine",
     },
+    { seed: 280239, bug: "spare work backfilled the quota for which it had just been evicted" },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },

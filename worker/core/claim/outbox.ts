@@ -31,8 +31,10 @@ export class Outbox {
   ): OfferRow {
     const { state, nowMs } = this.#turn;
     const framework = defined(state.tables.framework.get(frameworkId), "a client has a framework");
+    const isBackfill = terms.untilMs !== undefined && terms.delivery === undefined;
     const isWanted =
-      terms.contest && isWantedByEvictor(this.#turn, { framework, role, agent, resources });
+      (terms.contest || isBackfill) &&
+      isWantedByEvictor(this.#turn, { framework, role, agent, resources });
     const made = makeOffer(this.#turn, framework, role, agent, resources, terms.loan);
     const timeoutAtMs = least([
       made.timeoutAtMs,
