@@ -390,6 +390,10 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       bug: "the judge took a service for well that had no instance on a fleet's only machine",
     },
     { seed: 280239, bug: "spare work backfilled the quota for which it had just been evicted" },
+    {
+      seed: 276277,
+      bug: "a service lost the room of a machine while an update stopped another instance",
+    },
   ],
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },

@@ -16,6 +16,7 @@ import { topRole } from "../../resources/roles.ts";
 import { notShared } from "../../resources/shared.ts";
 import { applyRules } from "../allocator/rules.ts";
 import { mostOf, unitOf } from "../facts/claim.ts";
+import { countedSizeOf } from "../facts/gpus.ts";
 import { noticeOf, outranks } from "../facts/role.ts";
 import { CONTEST_ANSWER_MS, isUnresponsive } from "../offer/backoff.ts";
 import type { Contest } from "../state/claim-agenda.ts";
@@ -272,8 +273,9 @@ function wouldBePreempted(
     if (held >= mostOf(claim)) return false;
     if (tables.role.get(topRole(claim.role))?.quota === undefined) return true;
     claims.work -= tables.hold.size + tables.offer.size;
+    const size = countedSizeOf(state, claim);
     return Object.entries(leftByLimit(state, claim, [], "NOW")).every(
-      ([kind, left]) => left >= (held + unitOf(claim)) * quantityOf(claim.resources, kind),
+      ([kind, left]) => left >= (held + unitOf(claim)) * quantityOf(size, kind),
     );
   });
 }

@@ -9,7 +9,7 @@ import type { AgentId } from "../../protocol/ids.ts";
 import { add, common, contains, resourcesFor, subtract } from "../../resources/algebra.ts";
 import { isIndivisible } from "../../resources/compare.ts";
 import { isReservedForInstance } from "../../resources/conversion.ts";
-import { quantitiesOf } from "../../resources/quantities.ts";
+import { quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities, Resource, Resources } from "../../resources/resource.ts";
 import { hasSpare } from "../../resources/spare.ts";
 import { defined } from "../../std/assert.ts";
@@ -450,12 +450,17 @@ export class Fitter {
    * A hold that waits indefinitely for more memory may have all that is free. A claim for CPUs
    * would then stop a whole task for each instance's memory, and leave that task's CPUs idle.
    */
-  #leftToPassed({ readyMs, resources, wanted }: HoldRow, { total }: AgentRow): Resources {
+  #leftToPassed({ readyMs, resources, wanted }: HoldRow, agent: AgentRow): Resources {
     const isMemory = ({ name }: Resource): boolean => name === "mem";
     const awaitsMemory = readyMs === undefined && without(wanted, resources).some(isMemory);
     if (!awaitsMemory) return resources;
-    const { dominant } = dominantShare(this.claim.resources, quantitiesOf(total));
-    return dominant === "cpus" ? resources.filter((it) => !isMemory(it)) : resources;
+    const size = this.claim.resources;
+    const taken = [resources, ...this.occupantsOf(agent).map((it) => it.resources)];
+    // Beside idle CPUs the claim would need no victim, and so have no right to pass.
+    const idle = quantityOf(quantitiesOf(taken.reduce(without, agent.total)), "cpus");
+    const isForCpus = dominantShare(size, quantitiesOf(agent.total)).dominant === "cpus";
+    const yieldsMemory = isForCpus && idle < quantityOf(size, "cpus");
+    return yieldsMemory ? resources.filter((it) => !isMemory(it)) : resources;
   }
 
   /** How much of these resources of the agent the claim could use. */

@@ -247,7 +247,7 @@ function setPrecedence(
   claims.work -= ORDER_WORK * clients.length;
   const known = claims.precedences.get(key);
   const number = known?.number ?? ++claims.lastPrecedenceNumber;
-  // A client that has been passed goes first only while it would reclaim (`takersOf`).
+  // `takersOf` may name a client that has been passed, which must not regain its place for good.
   const ahead = clients.map(clientKey).filter((it) => known?.ahead.has(it) ?? true);
   claims.precedences.set(key, { ahead: new Set(ahead), ...terms, number });
 }

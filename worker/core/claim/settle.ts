@@ -351,7 +351,7 @@ class Planner {
     const isPart = isLarge || takesFewer(state, claim);
     // If the claim catches up, its soonest hold may be its own task's room, which is no gain.
     const seeksGain = plan?.catchUp?.cause === "MORE" && isPart && !plan.isOwed;
-    const aim = seeksGain ? "SOONEST" : "NOW";
+    const aim = seeksGain && this.#claims.starts.get(key) === undefined ? "SOONEST" : "NOW";
     if (held === 0 || needed === 0 || (held < needed && !isPart)) release(state, key);
     else if (held > needed && placeClaim(this.#turn, claim, { agentIds: [], aim }))
       release(state, key);

@@ -42,6 +42,20 @@ export function restartingCount({ kept }: TargetRow, instances: readonly Instanc
   return kept ? instances.filter((it) => isWaiting(it) && it.incarnation > 0).length : 0;
 }
 
+/** Old instances on other agents that an update stops first, to give their successors room. */
+export function stoppedFirstCount(
+  { rollout, version }: TargetRow,
+  instances: readonly InstanceRow[],
+  agentId: string,
+): number {
+  if (rollout?.action !== "RESTART") return 0;
+  const launched = instances.filter(({ launch }) => launch !== undefined);
+  const stopping = launched.filter((it) => it.goal !== "RUNNING" && it.site?.agentId !== agentId);
+  // Otherwise the update has started the successor first, and that one counts.
+  const successors = launched.filter((it) => it.goal === "RUNNING" && it.version === version);
+  return Math.max(0, stopping.length - successors.length);
+}
+
 /**
  * A borrower and its lender count once. A stopping instance counts on a lost agent, since its room
  * was meant for its successor.

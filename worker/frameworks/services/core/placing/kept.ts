@@ -22,7 +22,7 @@ import { needsOf } from "../../model/needs.ts";
 import { isTied, possibleAgents } from "../facts/home.ts";
 import { pausedUntilMs } from "../facts/writers.ts";
 import { loanOf } from "../instances/loans.ts";
-import { launchedCount, restartingCount } from "../instances/reclaiming.ts";
+import { launchedCount, restartingCount, stoppedFirstCount } from "../instances/reclaiming.ts";
 import type { Replicas } from "../lifecycle/replicas.ts";
 import { reserves } from "../rows/bounds.ts";
 import { isWaiting } from "../rows/instance-facts.ts";
@@ -78,7 +78,9 @@ export function noteEnd(turn: Turn, status: mesos.TaskStatus): void {
       it.incarnation === 1 && !it.launch?.isProved && it.site?.agentId !== agent_id.value;
     const isShort = all.some(({ incarnation }) => incarnation === 0);
     const counted = isDrained && isShort ? all.filter((it) => !isSuccessor(it)) : all;
-    const hadCount = launchedCount(counted, lostAgentId) + restartingCount(target, counted);
+    const replaced = isLost ? stoppedFirstCount(target, all, agent_id.value) : 0;
+    const hadCount =
+      launchedCount(counted, lostAgentId) + restartingCount(target, counted) + replaced;
     state.targets.put({ ...target, hadCount });
   }
   keepFrom(turn, serviceId, { role: spec.role, agentId: agent_id.value }, forMs);
