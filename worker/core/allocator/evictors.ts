@@ -48,6 +48,8 @@ interface PlannedOffer {
   readonly role: string;
   readonly agent: AgentRow;
   readonly resources: Resources;
+  /** The room is held, so an evictor may never get to choose. */
+  readonly isBackfill?: boolean;
 }
 
 /** Call it before the offer is made, while quota counts its resources as free. */
@@ -61,6 +63,7 @@ export function isWantedByEvictor({ state, nowMs }: Turn, offer: PlannedOffer): 
       const isOfTeam = pause.teams.includes(topRole(offer.role));
       if (holds.some(({ agentId }) => isOfTeam || agentId === offer.agent.id)) return true;
     }
+    if (offer.isBackfill) continue;
     if (untilMs <= nowMs || (frameworkId === offer.framework.id && role === offer.role)) continue;
     const framework = state.tables.framework.get(frameworkId);
     if (framework?.connection.state !== "CONNECTED") continue;

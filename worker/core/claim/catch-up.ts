@@ -12,10 +12,11 @@ import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { prng } from "../../std/prng.ts";
 import { allocationOf } from "../allocator/allocation.ts";
-import { hasBegun, mostOf, unitOf } from "../facts/claim.ts";
+import { hasBegun, mostOf, personOf, unitOf } from "../facts/claim.ts";
 import { outranks } from "../facts/role.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
-import type { CatchUp, ClaimObstacle, ClaimRow, PlanRow } from "../state/claim-rows.ts";
+import type { CatchUp, ClaimObstacle, ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
+import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
 import { Entitlement, preemptibleClaimants } from "./candidates.ts";
@@ -27,6 +28,7 @@ import { release, updatePlan } from "./plans.ts";
 import { areRelated, ORDER_WORK, timesOf } from "./precedence.ts";
 import { isFinal, reclaimingOf } from "./queue.ts";
 import { promisedBefore, quotaObstacle } from "./quota.ts";
+import { isNoGainFor } from "./same-size.ts";
 
 /** Each instance keeps some resources idle while it waits for the rest. */
 const INSTANCES_MAX = 64;
@@ -99,11 +101,18 @@ function leadingClient(state: MasterState, claim: ClaimRow): string | undefined 
   return leads ? clientKey(last) : undefined;
 }
 
-/** Whether the claim has collected too little to stay with its plan. */
+/**
+ * Whether the claim has collected too little to stay with its plan. Beside its own task, a hold is
+ * likely to be completed by that task's end, which is no gain.
+ */
 function isIdle({ claims, index }: MasterState, claim: ClaimRow): boolean {
   const key = keyOf.claim(claim);
   if (claim.together || index.hasVictims(key) || claims.starts.get(key) !== undefined) return false;
-  return index.holdsOfClaim(key).every((it) => !hasBegun(it) && !claims.contests.has(it.agentId));
+  const isOwn = (task: TaskRow): boolean =>
+    isNoGainFor(claim)(task) && personOf(task) === personOf(claim);
+  const gains = (it: HoldRow): boolean =>
+    hasBegun(it) && !index.tasksOfAgent(it.agentId).some(isOwn);
+  return index.holdsOfClaim(key).every((it) => !gains(it) && !claims.contests.has(it.agentId));
 }
 
 /** Takes the result of a survey. False if the claim must deal with it like any other. */

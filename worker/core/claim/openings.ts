@@ -455,9 +455,11 @@ export class Fitter {
     const awaitsMemory = readyMs === undefined && without(wanted, resources).some(isMemory);
     if (!awaitsMemory) return resources;
     const size = this.claim.resources;
-    const taken = [resources, ...this.occupantsOf(agent).map((it) => it.resources)];
-    // Beside idle CPUs the claim would need no victim, and so have no right to pass.
-    const idle = quantityOf(quantitiesOf(taken.reduce(without, agent.total)), "cpus");
+    const isOther = (it: HoldRow): boolean => claimKey(it.frameworkId, it.claimId) !== this.key;
+    const holds = this.#state.index.holdsOfAgent(agent.id).filter(isOther);
+    const taken = [...holds, ...this.occupantsOf(agent)].map((it) => it.resources);
+    // If CPUs are idle, the claim needs no victim and may not pass the hold.
+    const idle = quantityOf(this.usableIn(agent, taken.reduce(without, agent.total)), "cpus");
     const isForCpus = dominantShare(size, quantitiesOf(agent.total)).dominant === "cpus";
     const yieldsMemory = isForCpus && idle < quantityOf(size, "cpus");
     return yieldsMemory ? resources.filter((it) => !isMemory(it)) : resources;

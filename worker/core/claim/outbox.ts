@@ -34,7 +34,7 @@ export class Outbox {
     const isBackfill = terms.untilMs !== undefined && terms.delivery === undefined;
     const isWanted =
       (terms.contest || isBackfill) &&
-      isWantedByEvictor(this.#turn, { framework, role, agent, resources });
+      isWantedByEvictor(this.#turn, { framework, role, agent, resources, isBackfill });
     const made = makeOffer(this.#turn, framework, role, agent, resources, terms.loan);
     const timeoutAtMs = least([
       made.timeoutAtMs,

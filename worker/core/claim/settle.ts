@@ -349,7 +349,8 @@ class Planner {
     const needed = neededBy(state, claim);
     const isLarge = !claim.together && waitingOf(claim, plan) > CLAIM_AGENTS_MAX;
     const isPart = isLarge || takesFewer(state, claim);
-    // If the claim catches up, its soonest hold may be its own task's room, which is no gain.
+    // If the claim catches up, its soonest hold may be its own task's room, which is no gain. A
+    // known start is a promise, so it comes first.
     const seeksGain = plan?.catchUp?.cause === "MORE" && isPart && !plan.isOwed;
     const aim = seeksGain && this.#claims.starts.get(key) === undefined ? "SOONEST" : "NOW";
     if (held === 0 || needed === 0 || (held < needed && !isPart)) release(state, key);

@@ -23,8 +23,8 @@ const EXAMINED_MAX = 8;
 const COMPARISON_WORK = 20;
 
 /**
- * The clients whose claims would reclaim the next task of this claim. A client that it `hasPassed`
- * counts only if that task exceeds the fair share, or a large claim might never be complete.
+ * The clients whose claims would reclaim the next task of this claim. A client that this claim has
+ * passed counts only if that task exceeds the fair share, or a large claim might never be complete.
  */
 export function takersOf(
   state: MasterState,

@@ -1,9 +1,13 @@
 /** Which instances may preempt within their team's fair share: replacements, but no scale-ups. */
 
+import { instancesOf } from "../../../../protocol/services/run-spec.ts";
 import { mayBorrowOnce, quarterOf } from "../../model/when-full.ts";
 import { fallbackCount, type Replicas } from "../lifecycle/replicas.ts";
+import { rollingBounds } from "../rows/bounds.ts";
 import { isWaiting } from "../rows/instance-facts.ts";
 import type { InstanceRow, TargetRow } from "../rows.ts";
+import { definitionAt } from "../selectors.ts";
+import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import { underWay } from "./stalls.ts";
 
@@ -29,7 +33,7 @@ export function reviewHadCount({ state, dirty }: Turn, replicas: Replicas): void
     (displaced.size + unreachable > 0 || isAwaiting) && !definition.spec.rimrock.everyAgent;
   if (!isLeaving && target.hadCount === undefined) return;
   const placed = placedCount(replicas);
-  const before = target.hadCount ?? launchedCount(all) + restartingCount(target, unsettled);
+  const before = target.hadCount ?? countWithRoom(state, target, all);
   const had = Math.min(target.count, Math.max(placed, before));
   const hadCount = isLeaving || placed < had || fallbackCount(replicas) > 0 ? had : undefined;
   if (hadCount === target.hadCount) return;
@@ -37,23 +41,31 @@ export function reviewHadCount({ state, dirty }: Turn, replicas: Replicas): void
   dirty.add(target.id);
 }
 
-/** Instances that have crashed, and wait to restart in the room that is kept for them. */
-export function restartingCount({ kept }: TargetRow, instances: readonly InstanceRow[]): number {
-  return kept ? instances.filter((it) => isWaiting(it) && it.incarnation > 0).length : 0;
+/** How many instances have room, or are about to get the room that another one has left. */
+export function countWithRoom(
+  state: State,
+  target: TargetRow,
+  instances: readonly InstanceRow[],
+  lostAgentId?: string,
+): number {
+  const { id, version, count, kept, rollout } = target;
+  const restarting = kept ? instances.filter((it) => isWaiting(it) && it.incarnation > 0) : [];
+  if (rollout?.action !== "RESTART") return launchedCount(instances) + restarting.length;
+  const counted = launchedCount(instances, lostAgentId) + restarting.length;
+  const stopping = instances.filter(
+    ({ goal, launch, lostSinceMs, site }) =>
+      goal !== "RUNNING" && launch && lostSinceMs === undefined && site?.agentId !== lostAgentId,
+  );
+  const { spec } = definitionAt(state, id, version);
+  const { minHealthy } = rollingBounds(spec, { count, isRollBack: rollout.isRollBack });
+  // Any other stopping instance has a successor already, and that one counts.
+  const stoppedFirst = Math.max(rollout.stopsFirst ?? 0, count - minHealthy);
+  const lacking = Math.max(0, Math.min(count, provedCountOf(state, target)) - counted);
+  return counted + Math.min(stopping.length, stoppedFirst, lacking);
 }
 
-/** Old instances on other agents that an update stops first, to give their successors room. */
-export function stoppedFirstCount(
-  { rollout, version }: TargetRow,
-  instances: readonly InstanceRow[],
-  agentId: string,
-): number {
-  if (rollout?.action !== "RESTART") return 0;
-  const launched = instances.filter(({ launch }) => launch !== undefined);
-  const stopping = launched.filter((it) => it.goal !== "RUNNING" && it.site?.agentId !== agentId);
-  // Otherwise the update has started the successor first, and that one counts.
-  const successors = launched.filter((it) => it.goal === "RUNNING" && it.version === version);
-  return Math.max(0, stopping.length - successors.length);
+export function provedCountOf(state: State, { id, provedVersion }: TargetRow): number {
+  return provedVersion === undefined ? 0 : instancesOf(definitionAt(state, id, provedVersion).spec);
 }
 
 /**

@@ -1,6 +1,5 @@
 /** Replaces old instances with new ones, within the bounds of the upgrade strategy. */
 
-import { instancesOf } from "../../../../protocol/services/run-spec.ts";
 import { provenOf } from "../autoscaling/pool.ts";
 import { retire, stopInstance } from "../lifecycle/instances.ts";
 import {
@@ -16,6 +15,7 @@ import type { InstanceRow } from "../rows.ts";
 import { definitionAt, isInformed } from "../selectors.ts";
 import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
+import { provedCountOf } from "./reclaiming.ts";
 import { addInstances, inKillOrder, retireSurplus, shrink } from "./scale.ts";
 import { stoppedFirst } from "./stalls.ts";
 
@@ -62,12 +62,8 @@ export function replace(turn: Turn, replicas: Replicas): void {
     turn,
     replicas,
     usable.filter((it) => !isAwaited(it)),
-    hasCanaries ? Math.min(kept, Math.max(count, provedCountOf(turn.state, replicas))) : kept,
+    hasCanaries ? Math.min(kept, Math.max(count, provedCountOf(turn.state, target))) : kept,
   );
-}
-
-function provedCountOf(state: State, { target: { id, provedVersion } }: Replicas): number {
-  return provedVersion === undefined ? 0 : instancesOf(definitionAt(state, id, provedVersion).spec);
 }
 
 /** Stops old instances, which then start again where they were. */

@@ -22,7 +22,7 @@ import { needsOf } from "../../model/needs.ts";
 import { isTied, possibleAgents } from "../facts/home.ts";
 import { pausedUntilMs } from "../facts/writers.ts";
 import { loanOf } from "../instances/loans.ts";
-import { launchedCount, restartingCount, stoppedFirstCount } from "../instances/reclaiming.ts";
+import { countWithRoom, launchedCount } from "../instances/reclaiming.ts";
 import type { Replicas } from "../lifecycle/replicas.ts";
 import { reserves } from "../rows/bounds.ts";
 import { isWaiting } from "../rows/instance-facts.ts";
@@ -71,16 +71,13 @@ export function noteEnd(turn: Turn, status: mesos.TaskStatus): void {
   const isReplaced = !instance && !target.kept && target.hadCount === undefined;
   if (spec.rimrock.step || isReplaced) return;
   if ((isLost || isDrained || isPaused) && target.hadCount === undefined) {
-    const lostAgentId = isLost && target.rollout?.action === "RESTART" ? agent_id.value : undefined;
     const all = instancesOfService(state, serviceId);
     // A drain's deadline may pass while the successor starts, and the two must count once.
     const isSuccessor = (it: InstanceRow): boolean =>
       it.incarnation === 1 && !it.launch?.isProved && it.site?.agentId !== agent_id.value;
     const isShort = all.some(({ incarnation }) => incarnation === 0);
     const counted = isDrained && isShort ? all.filter((it) => !isSuccessor(it)) : all;
-    const replaced = isLost ? stoppedFirstCount(target, all, agent_id.value) : 0;
-    const hadCount =
-      launchedCount(counted, lostAgentId) + restartingCount(target, counted) + replaced;
+    const hadCount = countWithRoom(state, target, counted, isLost ? agent_id.value : undefined);
     state.targets.put({ ...target, hadCount });
   }
   keepFrom(turn, serviceId, { role: spec.role, agentId: agent_id.value }, forMs);
