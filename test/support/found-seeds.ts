@@ -80,6 +80,10 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 1708, bug: "after an import, a service started on an incomplete copy" },
   ],
   "test/simulator/mixed/mixed.slow.test.ts": [
+    {
+      seed: 283243,
+      bug: "a person who began to catch up kept a hold that only their own task could complete",
+    },
     { seed: 180051, bug: "a drain's plan gave free room to a service that had no quota for it" },
     { seed: 180143, bug: "a swap counted on room that a contest had lent out" },
     { seed: 180330, bug: "a swap freed room for a claim that the passed hold had displaced" },
