@@ -27,7 +27,7 @@ import { gpuClaimants, isGpuFirst, mayWantGpus, orderFor } from "./gpus.ts";
 import { lossesFor, otherTeamsLosses, sizeShifts } from "./losses.ts";
 import { claimKeyOf, Fitter } from "./openings.ts";
 import { REVIEW_INTERVAL_MS, STALL_MS, updatePlan } from "./plans.ts";
-import { isWithinGuarantee } from "./queue.ts";
+import { ranksAsGuaranteed } from "./queue.ts";
 import { recentShifts, takesTurns } from "./recent-use.ts";
 import { runsSameSize } from "./same-size.ts";
 import { contendersOf, HOLDING_MAX } from "./slots.ts";
@@ -65,7 +65,7 @@ function aheadOf(
   terms: Pick<OrderTerms, "random" | "shifts">,
 ): readonly Client[] {
   const order = orderFor(state, claim);
-  if (!order.wantsOffers(claim) || isWithinGuarantee(state, claim)) return [];
+  if (!order.wantsOffers(claim) || ranksAsGuaranteed(state, claim)) return [];
   const precedence = state.claims.precedences.get(keyOf.claim(claim));
   // Only new work wins ties, or a framework that has no tasks and no claims might never get any.
   const isNew = precedence === undefined && !state.tables.plan.get(keyOf.claim(claim))?.isRepeat;
