@@ -80,6 +80,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 1708, bug: "after an import, a service started on an incomplete copy" },
   ],
   "test/simulator/mixed/mixed.slow.test.ts": [
+    { seed: 289269, bug: "a contestant took the free room that a claim's victim was to complete" },
     {
       seed: 283243,
       bug: "a person who began to catch up kept a hold that only their own task could complete",

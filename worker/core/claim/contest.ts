@@ -19,6 +19,7 @@ import { mostOf, unitOf } from "../facts/claim.ts";
 import { countedSizeOf } from "../facts/gpus.ts";
 import { noticeOf, outranks } from "../facts/role.ts";
 import { CONTEST_ANSWER_MS, isUnresponsive } from "../offer/backoff.ts";
+import { rescindOffer } from "../offer/offer.ts";
 import type { Contest } from "../state/claim-agenda.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import { preemptorOf } from "../state/index.ts";
@@ -56,13 +57,23 @@ export function openContest(
   const known = contests.get(agentId);
   const mayLose = (hold: HoldRow): boolean => mayBePassed(state, hold) && !isFull(hold);
   if (known ? !isFreed : !state.index.holdsOfAgent(agentId).some(mayLose)) return;
-  // A victim's room may fill an earlier claim's hold first, which must not pass it back to its
-  // queue.
-  const isVictim = (task: TaskRow): boolean =>
-    task.preemption !== undefined && state.tables.claim.has(preemptorOf(task));
-  if (state.index.tasksOfAgent(agentId).some(isVictim)) return;
+  if (hasVictims(state, agentId)) return;
   contests.set(agentId, { ...contestOf(turn, agentId), asked: [], isFreed });
   toContest.add(agentId);
+}
+
+/** A victim's room may fill an earlier hold first, which must not pass it back to its queue. */
+function hasVictims({ index, tables }: MasterState, agentId: AgentId): boolean {
+  return index
+    .tasksOfAgent(agentId)
+    .some((it) => it.preemption && tables.claim.has(preemptorOf(it)));
+}
+
+/** The choice of victims counts on the free room beside them, so no contestant may take it. */
+export function endContests(turn: Turn, victims: readonly TaskRow[]): void {
+  for (const agentId of new Set(victims.map((it) => it.agentId)))
+    for (const offer of turn.state.index.offersOfAgent(agentId))
+      if (offer.contest) rescindOffer(turn, offer);
 }
 
 function mayBePassed({ claims }: MasterState, { frameworkId, claimId }: HoldRow): boolean {
@@ -103,7 +114,7 @@ export function advanceContest(turn: Turn, agentId: AgentId, outbox: Outbox): vo
     const claim = tables.claim.get(claimKey(hold.frameworkId, hold.claimId));
     return claim && !isEmpty(hold.resources) && isAtStake(state, hold) ? { claim, hold } : [];
   });
-  if (agent && askNext(turn, agent, entrants, outbox)) return;
+  if (agent && !hasVictims(state, agentId) && askNext(turn, agent, entrants, outbox)) return;
   claims.contests.delete(agentId);
   claims.toLend.add(agentId);
   // Later claims have only what the first one does not want, which they have not won.

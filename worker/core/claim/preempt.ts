@@ -46,6 +46,7 @@ import {
   ranksOf,
   roomBy,
 } from "./candidates.ts";
+import { endContests } from "./contest.ts";
 import { raiseAbove, regainsRoom, reviewEntitled } from "./entitled.ts";
 import { fill } from "./fill.ts";
 import { claimKeyOf, countOf, Fitter, rankOf } from "./openings.ts";
@@ -194,6 +195,7 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
     state.claims.queueChanged();
   }
   const added = marked.filter((task) => isFresh.has(task.seq) && !spared.has(task));
+  endContests(turn, added);
   announce(turn, added);
   if (added.length > 0) informService(turn, claim, lastEndOf(added));
 }
