@@ -80,6 +80,10 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 1708, bug: "after an import, a service started on an incomplete copy" },
   ],
   "test/simulator/mixed/mixed.slow.test.ts": [
+    {
+      seed: 289416,
+      bug: "the judge took the right to reclaim for one instance for the right to all",
+    },
     { seed: 289269, bug: "a contestant took the free room that a claim's victim was to complete" },
     {
       seed: 283243,

@@ -151,9 +151,9 @@ const RIGHTS: Record<string, Right> = {
     const isWithin = now.useOf(team) + kept + (earlier + unitOf(work)) * work.cpus <= guarantee;
     return isWithin && now.notice(victim) && teamOf(victim) !== team && !work.gpus && !work.shares;
   },
-  reclaiming: (now, work, victims) =>
+  reclaiming: (now, work, victims, earlier) =>
     (now.setting("policy").reclaimAfter || isReplacement(now, work)) &&
-    mayReclaim(now, work, victims),
+    mayReclaim(now, work, victims, earlier),
 };
 
 /** Whether other work may be collecting the machine's room, and still waits for ordinary tasks. */
@@ -315,7 +315,12 @@ function isInGpuTier(other: Work, work: Work): boolean {
 }
 
 /** Between teams. It underestimates the claimant's fair share, and overestimates the victim's. */
-export function mayReclaim(now: Moment, work: Work, victims: readonly Placed[]): boolean {
+export function mayReclaim(
+  now: Moment,
+  work: Work,
+  victims: readonly Placed[],
+  earlier = 0,
+): boolean {
   const { halfLife } = now.setting("policy");
   const [victim] = victims;
   const [team, loser] = [teamOf(work), teamOf(victim)];
@@ -331,7 +336,7 @@ export function mayReclaim(now: Moment, work: Work, victims: readonly Placed[]):
   const total = amountOf(now.machines, resource);
   const part = (it: string) => (total * now.weight(it)) / sum(teams, now.weight);
   const use = (it: string) => now.useOf(it, now.occupying, resource);
-  const wanted = use(team) + unitOf(work) * work[resource];
+  const wanted = use(team) + (earlier + unitOf(work)) * work[resource];
   const others = sum(
     teams.filter((it) => it !== loser),
     (it) =>
