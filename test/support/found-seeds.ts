@@ -82,7 +82,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
   "test/simulator/mixed/mixed.slow.test.ts": [
     {
       seed: 289416,
-      bug: "the judge took the right to reclaim for one instance for the right to all",
+      bug: "the judge assumed that a right to reclaim one instance covered all",
     },
     { seed: 289269, bug: "a contestant took the free room that a claim's victim was to complete" },
     {

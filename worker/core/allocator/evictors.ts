@@ -48,7 +48,7 @@ interface PlannedOffer {
   readonly role: string;
   readonly agent: AgentRow;
   readonly resources: Resources;
-  /** The room is held, so an evictor may never get to choose. */
+  /** Its resources are held, so they may never be offered to an evictor. */
   readonly isBackfill?: boolean;
 }
 

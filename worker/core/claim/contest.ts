@@ -62,7 +62,7 @@ export function openContest(
   toContest.add(agentId);
 }
 
-/** A victim's room may fill an earlier hold first, which must not pass it back to its queue. */
+/** An agent with victims has no contest, or their queue could win their room back. */
 function hasVictims({ index, tables }: MasterState, agentId: AgentId): boolean {
   return index
     .tasksOfAgent(agentId)
@@ -73,7 +73,7 @@ function hasVictims({ index, tables }: MasterState, agentId: AgentId): boolean {
 export function endContests(turn: Turn, victims: readonly TaskRow[]): void {
   for (const agentId of new Set(victims.map((it) => it.agentId)))
     for (const offer of turn.state.index.offersOfAgent(agentId))
-      if (offer.contest) rescindOffer(turn, offer);
+      if (offer.contest && !isBesideDelivery(turn.state, offer)) rescindOffer(turn, offer);
 }
 
 function mayBePassed({ claims }: MasterState, { frameworkId, claimId }: HoldRow): boolean {
@@ -114,11 +114,13 @@ export function advanceContest(turn: Turn, agentId: AgentId, outbox: Outbox): vo
     const claim = tables.claim.get(claimKey(hold.frameworkId, hold.claimId));
     return claim && !isEmpty(hold.resources) && isAtStake(state, hold) ? { claim, hold } : [];
   });
-  if (agent && !hasVictims(state, agentId) && askNext(turn, agent, entrants, outbox)) return;
+  const isCutShort = hasVictims(state, agentId);
+  if (agent && !isCutShort && askNext(turn, agent, entrants, outbox)) return;
   claims.contests.delete(agentId);
   claims.toLend.add(agentId);
   // Later claims have only what the first one does not want, which they have not won.
-  if (contest.isFreed && entrants[0]) winPrecedence(turn, entrants[0].claim, agentId);
+  if (contest.isFreed && !isCutShort && entrants[0])
+    winPrecedence(turn, entrants[0].claim, agentId);
   for (const hold of index.holdsOfAgent(agentId))
     claims.holdsChanged(claimKey(hold.frameworkId, hold.claimId));
 }

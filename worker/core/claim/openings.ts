@@ -441,7 +441,7 @@ export class Fitter {
       if (wanted === undefined) continue;
       const { passed } = state.claims;
       const isPassed = passed.size > 0 && passed.has(claimKey(hold.frameworkId, hold.claimId));
-      room = this.#without(room, isPassed ? this.#leftToPassed(hold, agent) : wanted);
+      room = this.#without(room, isPassed ? this.#leftToPassed(hold, agent, rank) : wanted);
     }
     return room;
   }
@@ -450,13 +450,14 @@ export class Fitter {
    * A hold that waits indefinitely for more memory may have all that is free. A claim for CPUs
    * would then stop a whole task for each instance's memory, and leave that task's CPUs idle.
    */
-  #leftToPassed({ readyMs, resources, wanted }: HoldRow, agent: AgentRow): Resources {
+  #leftToPassed({ readyMs, resources, wanted }: HoldRow, agent: AgentRow, rank: number): Resources {
     const isMemory = ({ name }: Resource): boolean => name === "mem";
     const awaitsMemory = readyMs === undefined && without(wanted, resources).some(isMemory);
     if (!awaitsMemory) return resources;
     const size = this.claim.resources;
-    const isOther = (it: HoldRow): boolean => claimKey(it.frameworkId, it.claimId) !== this.key;
-    const holds = this.#state.index.holdsOfAgent(agent.id).filter(isOther);
+    const holds = this.#state.index
+      .holdsOfAgent(agent.id)
+      .filter((it) => rankOf(this.#state, it) < rank);
     const taken = [...holds, ...this.occupantsOf(agent)].map((it) => it.resources);
     // If CPUs are idle, the claim needs no victim and may not pass the hold.
     const idle = quantityOf(this.usableIn(agent, taken.reduce(without, agent.total)), "cpus");

@@ -60,7 +60,9 @@ export function countWithRoom(
   const { minHealthy } = rollingBounds(spec, { count, isRollBack: rollout.isRollBack });
   // Any other stopping instance has a successor already, and that one counts.
   const stoppedFirst = Math.max(rollout.stopsFirst ?? 0, count - minHealthy);
-  const lacking = Math.max(0, Math.min(count, provedCountOf(state, target)) - counted);
+  // The update may also scale up. A pool's count is not in its definition.
+  const proved = target.pool?.isOn ? count : provedCountOf(state, target) || count;
+  const lacking = Math.max(0, Math.min(count, proved) - counted);
   return counted + Math.min(stopping.length, stoppedFirst, lacking);
 }
 
