@@ -28,6 +28,14 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 977195102, bug: "a gang lost its precedence while its offers were unanswered" },
   ],
   "test/core/fair-shares/fair-shares.slow.test.ts": [
+    {
+      seed: 39400,
+      bug: "a gang passed a client for good because of an offer that it then declined",
+    },
+    {
+      seed: 32832,
+      bug: "a subrole won all of a gang's leftover room, and its sibling reclaimed a part",
+    },
     { seed: 38405, bug: "a claim that catches up was cut down to the room of its own task" },
     { seed: 32469, bug: "a subrole stopped whole tasks for the memory that a passed hold had" },
     { seed: 32672, bug: "the judge took one correction after past use had shifted for a loop" },

@@ -1,6 +1,7 @@
 /**
  * Limits what one client wins of the room that a large task has left. If it took all of it, the
- * task's successor would pass it at once, and collect that much from clients that got nothing.
+ * task's successor would pass it at once, and collect that much from clients that got nothing. Or
+ * a sibling would reclaim its part from the winner.
  */
 
 import {
@@ -13,6 +14,7 @@ import type { Quantities, Resources } from "../../resources/resource.ts";
 import { prng } from "../../std/prng.ts";
 import { unitOf } from "../facts/claim.ts";
 import { holdsResources } from "../facts/task.ts";
+import { reclaimingRelatives } from "../share/take-back.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { Client } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -24,7 +26,8 @@ import { recentShifts } from "./recent-use.ts";
 const KINDS = ["cpus", "mem"];
 
 /**
- * The room for the tasks with which the client reaches the claim's share, or else all of it.
+ * The room for the tasks that the client would get in turn with its teammates, or else all of it.
+ * Beside a successor, the turns end at that claim's share.
  * `asked` has the keys of the clients that have had their offer in this contest.
  */
 export function partFor(
@@ -34,9 +37,12 @@ export function partFor(
   { room, asked }: { readonly room: Resources; readonly asked: readonly string[] },
 ): Resources {
   const { claims, tables } = state;
-  if (claims.recentUse.get(clientKey(claim))?.successor !== keyOf.claim(claim)) return room;
+  const answer = claims.contestAnswers.get(clientKey(client))?.type;
+  const isSuccessor = claims.recentUse.get(clientKey(claim))?.successor === keyOf.claim(claim);
+  const endsAtClaim = isSuccessor && answer === "USED";
+  const reclaimers = endsAtClaim ? [] : reclaimingRelatives(state, client);
   // A client that has declined may be waiting for a larger gap.
-  if (claims.contestAnswers.get(clientKey(client))?.type !== "USED") return room;
+  if (!endsAtClaim && (reclaimers.length === 0 || (answer ?? "USED") !== "USED")) return room;
   const size = onlySizeOf(state, client);
   if (size === undefined) return room;
   // Reserved and spare parts are not interchangeable with the rest.
@@ -54,7 +60,9 @@ export function partFor(
     order.wantsOffers(it) &&
     containsQuantities(size, timesOf(it, unitOf(it)));
   claims.work -= claims.ranks.size >> 2;
-  const queue = [...claims.ranks.keys()].flatMap((key) => tables.claim.get(key) ?? []);
+  const queue = endsAtClaim
+    ? [...claims.ranks.keys()].flatMap((key) => tables.claim.get(key) ?? [])
+    : reclaimers;
   const own = { client, count: 0 };
   const gains = [own, ...queue.filter(isWaitingTeammate).map((it) => ({ client: it, count: 0 }))];
   const byClient = new Map(gains.map((it) => [clientKey(it.client), it]));
@@ -66,7 +74,9 @@ export function partFor(
     const keys = order.read({ random: prng(0), tied: [claim], ties: "LOST", shifts }, (clients) =>
       Array.from(clients, clientKey),
     );
-    return byClient.get(keys.find((it) => byClient.has(it) || it === clientKey(claim)) ?? "");
+    const isNext = (key: string): boolean =>
+      byClient.has(key) || (endsAtClaim && key === clientKey(claim));
+    return byClient.get(keys.find(isNext) ?? "");
   };
   if (nextToGain() === undefined) return room;
   own.count = 1;

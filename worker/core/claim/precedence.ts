@@ -147,6 +147,8 @@ export function reviewPrecedence(turn: Turn, claim: ClaimRow): void {
     state.claims.precedences.delete(key);
     if (!state.tables.plan.get(key)?.isRepeat) updatePlan(state, claim, { isRepeat: true });
   } else if (precedence?.ahead.size !== 0) {
+    // An offer counts as use, so a contestant could be passed for good for one that it declines.
+    if (precedence && hasContestOffer(state, key)) return;
     const losses = sizeShifts(state, claim) ?? otherTeamsLosses(state, claim);
     const shifts = [...losses, ...teamShifts(state, claim)];
     setPrecedence(state, key, aheadOf(state, claim, { random, shifts }), {
@@ -155,6 +157,12 @@ export function reviewPrecedence(turn: Turn, claim: ClaimRow): void {
       followedPast: precedence?.followedPast,
     });
   }
+}
+
+function hasContestOffer({ claims, index }: MasterState, key: string): boolean {
+  const isOffered = ({ agentId }: HoldRow): boolean =>
+    claims.contests.has(agentId) && index.offersOfAgent(agentId).some(({ contest }) => contest);
+  return claims.contests.size > 0 && index.holdsOfClaim(key).some(isOffered);
 }
 
 /**

@@ -9,7 +9,7 @@ import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { unitOf } from "../facts/claim.ts";
 import { wantsGpus } from "../facts/gpus.ts";
-import { noticeOf, partingDepth } from "../facts/role.ts";
+import { noticeOf, outranks, partingDepth } from "../facts/role.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { Client } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -50,6 +50,16 @@ export function takenBackBy(state: MasterState, claim: ClaimRow): (role: string)
     isPreemptible(state, role) &&
     (related.some((it) => depthOf(it.role) > depthOf(role) && wouldTakeBack(state, it, role)) ||
       smaller.some((it) => wouldReclaimNext(state, it, role)));
+}
+
+/** The claims of the team's other roles, if they may come to reclaim tasks of this client. */
+export function reclaimingRelatives(state: MasterState, { role }: Client): readonly ClaimRow[] {
+  if (!isOn(state) || role === topRole(role) || !isPreemptible(state, role)) return [];
+  const isRelative = (it: ClaimRow): boolean =>
+    it.role !== role && topRole(it.role) === topRole(role) && !outranks(state, role, it.role);
+  state.claims.work -= state.tables.claim.size >> 2;
+  const found = state.tables.claim.rows().filter((it) => isRelative(it) && isWaiting(state, it));
+  return found.slice(0, EXAMINED_MAX);
 }
 
 /**
