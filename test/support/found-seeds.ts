@@ -28,6 +28,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 977195102, bug: "a gang lost its precedence while its offers were unanswered" },
   ],
   "test/core/fair-shares/fair-shares.slow.test.ts": [
+    { seed: 39947, bug: "each run of a series that caught up held beside its predecessor" },
     {
       seed: 39400,
       bug: "a gang passed a client for good because of an offer that it then declined",
@@ -88,6 +89,14 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 1708, bug: "after an import, a service started on an incomplete copy" },
   ],
   "test/simulator/mixed/mixed.slow.test.ts": [
+    {
+      seed: 297198,
+      bug: "the judge counted the update of an instance that had returned above a limit",
+    },
+    {
+      seed: 297594,
+      bug: "a hold was delivered while a more urgent claim's move to it was contested",
+    },
     {
       seed: 289416,
       bug: "the judge assumed that a right to reclaim one instance covered all",

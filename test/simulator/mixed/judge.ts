@@ -131,11 +131,13 @@ function* judgeAttempts(moments: Moments) {
 /** The master does not count the tasks of an unreachable agent, and stops none at its return. */
 function knownTo(now: Moment) {
   const gaps = [...now.all("cut"), ...now.all("agentCrash")];
-  // A service's instance has the quota of the one that it succeeds after a crash or a quick reboot.
+  // An instance has its predecessor's quota after a crash, a quick reboot or a stop for an update.
   const startOf = (task: Placed) => {
     const crashed = (isService(task) ? now.started(task) : []).findLast(
       (it) =>
-        (it.state === "failed" || (it.state === "lost" && task.start < it.end + 60)) &&
+        (it.state === "failed" ||
+          (it.state === "lost" && task.start < it.end + 60) ||
+          (it.state === "killed" && it.version < task.version && task.start < it.end + 1)) &&
         it.machine === task.machine &&
         it.end <= task.start,
     );

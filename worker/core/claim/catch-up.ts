@@ -80,8 +80,7 @@ export function reviewCatchUps(state: MasterState): void {
       catchUp,
       ...(hasSomeRoom(plan.obstacle) && { obstacle: undefined }),
     });
-    // The holds belong where the leader's tasks are.
-    if (catchUp?.leader && !plan.catchUp?.leader && isIdle(state, claim)) release(state, key);
+    if (catchUp && isMisplaced(state, claim, plan.catchUp, catchUp)) release(state, key);
     claims.toRecount.add(key);
     claims.mayFindPlan(key);
     if (catchUp === undefined && cause !== "MORE") claims.toSurvey.add(key);
@@ -102,17 +101,25 @@ function leadingClient(state: MasterState, claim: ClaimRow): string | undefined 
 }
 
 /**
- * Whether the claim has collected too little to stay with its plan. Beside its own task, a hold is
- * likely to be completed by that task's end, which is no gain.
+ * Whether the claim should choose its agents again, now that it catches up or has a leader, whose
+ * agents it prefers. Beside its own task, a hold is likely to get that task's room, which is no gain.
  */
-function isIdle({ claims, index }: MasterState, claim: ClaimRow): boolean {
+function isMisplaced(
+  { claims, index }: MasterState,
+  claim: ClaimRow,
+  before: CatchUp | undefined,
+  now: CatchUp,
+): boolean {
   const key = keyOf.claim(claim);
   if (claim.together || index.hasVictims(key) || claims.starts.get(key) !== undefined) return false;
-  const isOwn = (task: TaskRow): boolean =>
-    isNoGainFor(claim)(task) && personOf(task) === personOf(claim);
-  const gains = (it: HoldRow): boolean =>
-    hasBegun(it) && !index.tasksOfAgent(it.agentId).some(isOwn);
-  return index.holdsOfClaim(key).every((it) => !gains(it) && !claims.contests.has(it.agentId));
+  const holds = index.holdsOfClaim(key);
+  if (holds.some(({ agentId }) => claims.contests.has(agentId))) return false;
+  const isNoGain = isNoGainFor(claim);
+  const isOwn = (task: TaskRow): boolean => isNoGain(task) && personOf(task) === personOf(claim);
+  const isBesideOwn = (it: HoldRow): boolean => index.tasksOfAgent(it.agentId).some(isOwn);
+  if (now.leader && !before?.leader) return holds.every((it) => !hasBegun(it) || isBesideOwn(it));
+  const hasBegunToCatchUp = before === undefined && now.cause === "MORE";
+  return hasBegunToCatchUp && holds.some(isBesideOwn) && !holds.some(hasBegun);
 }
 
 /** Takes the result of a survey. False if the claim must deal with it like any other. */

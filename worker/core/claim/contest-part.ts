@@ -1,7 +1,7 @@
 /**
- * Limits what one client wins of the room that a large task has left. If it took all of it, the
- * task's successor would pass it at once, and collect that much from clients that got nothing. Or
- * a sibling would reclaim its part from the winner.
+ * Limits what one client wins in a contest. If it took all the room that a large task has left, the
+ * task's successor would pass it at once, and collect that much from clients that got nothing. With
+ * reclaiming, a sibling that got nothing would preempt the winner's new tasks.
  */
 
 import {
@@ -12,35 +12,38 @@ import {
 } from "../../resources/quantities.ts";
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import { prng } from "../../std/prng.ts";
-import { unitOf } from "../facts/claim.ts";
+import { mostOf, unitOf } from "../facts/claim.ts";
 import { holdsResources } from "../facts/task.ts";
 import { reclaimingRelatives } from "../share/take-back.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
-import type { Client } from "../state/rows.ts";
+import type { AgentRow, Client } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
+import { hasSomeRoom } from "./catch-up.ts";
 import { orderFor } from "./gpus.ts";
+import { Fitter } from "./openings.ts";
 import { areRelated, ORDER_WORK, timesOf } from "./precedence.ts";
 import { recentShifts } from "./recent-use.ts";
 
 const KINDS = ["cpus", "mem"];
 
 /**
- * The room for the tasks that the client would get in turn with its teammates, or else all of it.
- * Beside a successor, the turns end at that claim's share.
+ * The client's part of the room, if the policy divided it task by task, or else all of it.
  * `asked` has the keys of the clients that have had their offer in this contest.
  */
 export function partFor(
   state: MasterState,
   client: Client,
   claim: ClaimRow,
-  { room, asked }: { readonly room: Resources; readonly asked: readonly string[] },
+  { agent, room, asked }: { agent: AgentRow; room: Resources; asked: readonly string[] },
 ): Resources {
   const { claims, tables } = state;
   const answer = claims.contestAnswers.get(clientKey(client))?.type;
   const isSuccessor = claims.recentUse.get(clientKey(claim))?.successor === keyOf.claim(claim);
   const endsAtClaim = isSuccessor && answer === "USED";
-  const reclaimers = endsAtClaim ? [] : reclaimingRelatives(state, client);
+  const relatives =
+    endsAtClaim || areRelated(claim, client) ? [] : reclaimingRelatives(state, client);
+  const reclaimers = relatives.filter((it) => couldUse(state, it, agent));
   // A client that has declined may be waiting for a larger gap.
   if (!endsAtClaim && (reclaimers.length === 0 || (answer ?? "USED") !== "USED")) return room;
   const size = onlySizeOf(state, client);
@@ -63,8 +66,13 @@ export function partFor(
   const queue = endsAtClaim
     ? [...claims.ranks.keys()].flatMap((key) => tables.claim.get(key) ?? [])
     : reclaimers;
-  const own = { client, count: 0 };
-  const gains = [own, ...queue.filter(isWaitingTeammate).map((it) => ({ client: it, count: 0 }))];
+  const own = { client, count: 0, most: Infinity };
+  const gains = [
+    own,
+    ...queue
+      .filter(isWaitingTeammate)
+      .map((it) => ({ client: it, count: 0, most: endsAtClaim ? Infinity : mostOf(it) })),
+  ];
   const byClient = new Map(gains.map((it) => [clientKey(it.client), it]));
   const nextToGain = (): typeof own | undefined => {
     claims.work -= ORDER_WORK * tables.framework.size;
@@ -75,7 +83,8 @@ export function partFor(
       Array.from(clients, clientKey),
     );
     const isNext = (key: string): boolean =>
-      byClient.has(key) || (endsAtClaim && key === clientKey(claim));
+      (byClient.get(key)?.count ?? 0) < (byClient.get(key)?.most ?? 0) ||
+      (endsAtClaim && key === clientKey(claim));
     return byClient.get(keys.find(isNext) ?? "");
   };
   if (nextToGain() === undefined) return room;
@@ -86,11 +95,24 @@ export function partFor(
     next.count += step;
     total += step;
   }
-  if (!fits(own.count + 1)) return room;
+  return fits(own.count + 1) ? cutTo(room, scaleQuantities(size, own.count)) : room;
+}
+
+function cutTo(room: Resources, amounts: Quantities): Resources {
   return room.map((it) =>
     it.kind === "SCALAR" && KINDS.includes(it.name)
-      ? { ...it, thousandths: own.count * quantityOf(size, it.name) }
+      ? { ...it, thousandths: quantityOf(amounts, it.name) }
       : it,
+  );
+}
+
+/** A part that a sibling cannot use would go to the other team. */
+function couldUse(state: MasterState, claim: ClaimRow, agent: AgentRow): boolean {
+  const { obstacle } = state.tables.plan.get(keyOf.claim(claim)) ?? {};
+  return (
+    (obstacle === undefined || obstacle.type === "NO_ROOM" || hasSomeRoom(obstacle)) &&
+    state.tables.framework.get(claim.frameworkId)?.connection.state === "CONNECTED" &&
+    new Fitter(state, claim).accepts(agent)
   );
 }
 

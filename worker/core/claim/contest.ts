@@ -69,7 +69,7 @@ function hasVictims({ index, tables }: MasterState, agentId: AgentId): boolean {
     .some((it) => it.preemption && tables.claim.has(preemptorOf(it)));
 }
 
-/** The choice of victims counts on the free room beside them, so no contestant may take it. */
+/** The choice of victims counts on the free room beside them. But a delivery must not fail. */
 export function endContests(turn: Turn, victims: readonly TaskRow[]): void {
   for (const agentId of new Set(victims.map((it) => it.agentId)))
     for (const offer of turn.state.index.offersOfAgent(agentId))
@@ -250,7 +250,9 @@ function askNext(
     }
     for (const hold of holds) tables.hold.put({ ...hold, resources: NO_RESOURCES });
     const loser = entrants.find(({ hold }) => hold && hold === holds[0])?.claim;
-    const part = loser ? partFor(state, client, loser, { room: resources, asked }) : resources;
+    const part = loser
+      ? partFor(state, client, loser, { agent, room: resources, asked })
+      : resources;
     const isAllowed =
       part === resources || !applyRules({ ...candidate, skipsBrakes: true }, part).rejectedBy;
     const offered = isAllowed ? part : resources;

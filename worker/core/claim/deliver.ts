@@ -13,11 +13,13 @@ import { pauseEndMs } from "../offer/backoff.ts";
 import { rescindOffer } from "../offer/offer.ts";
 import type { ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
 import type { AgentRow, Client, OfferRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { isDistant } from "./blockers.ts";
 import { isAtStake } from "./contest.ts";
 import { gpuClaimants, isGpuFirst } from "./gpus.ts";
+import { wouldBePreempted } from "./hold-quota.ts";
 import { Fitter } from "./openings.ts";
 import type { Outbox } from "./outbox.ts";
 import { reorderSoon, STALL_MS, updatePlan } from "./plans.ts";
@@ -45,7 +47,7 @@ export function deliver(turn: Turn, claim: ClaimRow, outbox: Outbox): void {
   const full = holds
     .map((hold) => ({ hold, instances: fitter.instancesHeld(hold) }))
     .filter(({ hold, instances }) => instances >= (claim.together ? hold.instances : 1))
-    .filter(({ hold }) => !isAtStake(state, hold))
+    .filter(({ hold }) => !isAtStake(state, hold) && !awaitsUrgentMove(state, claim, hold))
     // An agent has one delivery at a time, because that takes all its free ports.
     .filter(({ hold }) => !index.offersOfAgent(hold.agentId).some(({ delivery }) => delivery));
   claims.work -= holds.length;
@@ -224,4 +226,13 @@ export function planDue({ state, nowMs }: Turn, plan: PlanRow): void {
   claims.holdsChanged(key);
   claims.mayFindPlan(key);
   claims.queueChanged();
+}
+
+/** Whether a claim that would preempt the task is about to move to its room, after a contest. */
+function awaitsUrgentMove(state: MasterState, claim: ClaimRow, { agentId }: HoldRow): boolean {
+  const { claims, tables } = state;
+  const mover = tables.claim.get(claims.contestedMoves.get(agentId) ?? "");
+  return (
+    mover !== undefined && claims.contests.has(agentId) && wouldBePreempted(state, claim, mover)
+  );
 }

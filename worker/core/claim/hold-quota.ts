@@ -246,8 +246,8 @@ function hasQuotaByEvicting(
   return isCoveredByQuota(state, claim, { count: 1, victims, horizon: "IN_ORDER" });
 }
 
-/** Whether a task that `later` started with quota that `claim` lacks would be its next victim. */
-function wouldBePreempted(state: MasterState, later: ClaimRow, claim: ClaimRow): boolean {
+/** Whether a task that `later` started with what `claim` lacks would be its next victim. */
+export function wouldBePreempted(state: MasterState, later: ClaimRow, claim: ClaimRow): boolean {
   // A gang may still wait for the room of its other members.
   return (
     !claim.together &&

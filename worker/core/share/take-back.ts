@@ -52,14 +52,14 @@ export function takenBackBy(state: MasterState, claim: ClaimRow): (role: string)
       smaller.some((it) => wouldReclaimNext(state, it, role)));
 }
 
-/** The claims of the team's other roles, if they may come to reclaim tasks of this client. */
+/** The claims of the team's other roles that may reclaim this client's tasks, if they have room. */
 export function reclaimingRelatives(state: MasterState, { role }: Client): readonly ClaimRow[] {
   if (!isOn(state) || role === topRole(role) || !isPreemptible(state, role)) return [];
   const isRelative = (it: ClaimRow): boolean =>
     it.role !== role && topRole(it.role) === topRole(role) && !outranks(state, role, it.role);
   state.claims.work -= state.tables.claim.size >> 2;
-  const found = state.tables.claim.rows().filter((it) => isRelative(it) && isWaiting(state, it));
-  return found.slice(0, EXAMINED_MAX);
+  // A service that wants more than the cluster has may be out of the queue for a moment.
+  return state.tables.claim.rows().filter((it) => isRelative(it) && isWaiting(state, it));
 }
 
 /**

@@ -48,7 +48,7 @@ export function countWithRoom(
   instances: readonly InstanceRow[],
   lostAgentId?: string,
 ): number {
-  const { id, version, count, kept, rollout } = target;
+  const { id, version, provedVersion, count, kept, rollout } = target;
   const restarting = kept ? instances.filter((it) => isWaiting(it) && it.incarnation > 0) : [];
   if (rollout?.action !== "RESTART") return launchedCount(instances) + restarting.length;
   const counted = launchedCount(instances, lostAgentId) + restarting.length;
@@ -61,7 +61,8 @@ export function countWithRoom(
   // Any other stopping instance has a successor already, and that one counts.
   const stoppedFirst = Math.max(rollout.stopsFirst ?? 0, count - minHealthy);
   // The update may also scale up. A pool's count is not in its definition.
-  const proved = target.pool?.isOn ? count : provedCountOf(state, target) || count;
+  const wasPool = provedVersion && definitionAt(state, id, provedVersion).spec.rimrock.pool;
+  const proved = wasPool ? count : provedCountOf(state, target);
   const lacking = Math.max(0, Math.min(count, proved) - counted);
   return counted + Math.min(stopping.length, stoppedFirst, lacking);
 }
