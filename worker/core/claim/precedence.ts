@@ -83,15 +83,23 @@ function aheadOf(
   const mayCompete = (client: Client): boolean =>
     isRival(client) && !outranks(state, claim.role, client.role) && !isTakenBack(client.role);
   const mayGoFirst = (client: Client): boolean => !hasPassed(client) && mayCompete(client);
+  // The claim collects the room of a team that it has passed. A teammate behind that team must not
+  // win it, or the claim would collect as much again.
+  const isPassedTeam = (client: Client): boolean =>
+    hasPassed(client) && topRole(client.role) !== topRole(claim.role) && mayCompete(client);
+  const yieldsTo = (client: Client): boolean =>
+    !areRelated(client, claim) || outranks(state, client.role, claim.role);
   // Both readings must see the same lottery.
   const seed = terms.random.below(2 ** 31);
   const recent = recentShifts(state);
   const shifts = [...(terms.shifts ?? []), ...recent];
   const ahead = order.read({ shifts, random: prng(seed), tied: [claim], ties }, (clients) => {
     const found = new Set<Client>();
+    let isTeamBehind = false;
     for (const client of clients) {
       if (isOwn(client)) break;
-      if (mayGoFirst(client)) found.add(client);
+      isTeamBehind ||= isPassedTeam(client);
+      if (mayGoFirst(client) && (!isTeamBehind || yieldsTo(client))) found.add(client);
     }
     return found;
   });
