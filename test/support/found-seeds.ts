@@ -28,6 +28,11 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 977195102, bug: "a gang lost its precedence while its offers were unanswered" },
   ],
   "test/core/fair-shares/fair-shares.slow.test.ts": [
+    {
+      seed: 40305,
+      bug: "a contest's winner left no part to a teammate that was between two claims",
+    },
+    { seed: 39501, bug: "a teammate kept winning what a large task collected from another team" },
     { seed: 39947, bug: "each run of a series that caught up held beside its predecessor" },
     {
       seed: 39400,

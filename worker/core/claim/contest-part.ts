@@ -12,6 +12,7 @@ import {
 } from "../../resources/quantities.ts";
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import { prng } from "../../std/prng.ts";
+import { allocationOf } from "../allocator/allocation.ts";
 import { mostOf, unitOf } from "../facts/claim.ts";
 import { holdsResources } from "../facts/task.ts";
 import { reclaimingRelatives } from "../share/take-back.ts";
@@ -56,23 +57,19 @@ export function partFor(
   if (!fits(2)) return room;
   const [order, recent] = [orderFor(state, claim), recentShifts(state)];
   // A team reaches the claim's share as a whole, so its first winner would leave the others none.
-  const isWaitingTeammate = (it: ClaimRow): boolean =>
+  const mayShare = (it: Client): boolean =>
     areRelated(it, client) &&
     !areRelated(claim, client) &&
     !asked.includes(clientKey(it)) &&
-    order.wantsOffers(it) &&
-    containsQuantities(size, timesOf(it, unitOf(it)));
-  claims.work -= claims.ranks.size >> 2;
-  const queue = endsAtClaim
-    ? [...claims.ranks.keys()].flatMap((key) => tables.claim.get(key) ?? [])
-    : reclaimers;
+    order.wantsOffers(it);
+  const isAsSmall = (it: ClaimRow): boolean => containsQuantities(size, timesOf(it, unitOf(it)));
+  const others = endsAtClaim
+    ? wantingTasksOf(state, size, mayShare).map((it) => ({ client: it, most: Infinity }))
+    : reclaimers
+        .filter((it) => mayShare(it) && isAsSmall(it))
+        .map((it) => ({ client: it, most: mostOf(it) }));
   const own = { client, count: 0, most: Infinity };
-  const gains = [
-    own,
-    ...queue
-      .filter(isWaitingTeammate)
-      .map((it) => ({ client: it, count: 0, most: endsAtClaim ? Infinity : mostOf(it) })),
-  ];
+  const gains = [own, ...others.map((it) => ({ ...it, count: 0 }))];
   const byClient = new Map(gains.map((it) => [clientKey(it.client), it]));
   const nextToGain = (): typeof own | undefined => {
     claims.work -= ORDER_WORK * tables.framework.size;
@@ -96,6 +93,31 @@ export function partFor(
     total += step;
   }
   return fits(own.count + 1) ? cutTo(room, scaleQuantities(size, own.count)) : room;
+}
+
+/**
+ * The clients that wait for tasks of at most this size. A queue that moves has no claim between its
+ * launches, so a client also counts if its tasks have no more CPUs, and it used its last offer.
+ */
+function wantingTasksOf(
+  state: MasterState,
+  size: Quantities,
+  isMeant: (client: Client) => boolean,
+): readonly Client[] {
+  const { claims, tables } = state;
+  claims.work -= (claims.ranks.size >> 2) + ORDER_WORK * tables.framework.size;
+  const claiming = [...claims.ranks.keys()]
+    .flatMap((key) => tables.claim.get(key) ?? [])
+    .filter((it) => isMeant(it) && containsQuantities(size, timesOf(it, unitOf(it))));
+  const isMoving = (it: Client): boolean => {
+    if (!isMeant(it) || claims.contestAnswers.get(clientKey(it))?.type !== "USED") return false;
+    const theirs = onlySizeOf(state, it);
+    return theirs !== undefined && quantityOf(theirs, "cpus") <= quantityOf(size, "cpus");
+  };
+  const moving = allocationOf(state)
+    .useOrder()
+    .read({ random: prng(0), tied: [], ties: "LOST" }, (clients) => [...clients]);
+  return [...claiming, ...moving.filter(isMoving)];
 }
 
 function cutTo(room: Resources, amounts: Quantities): Resources {
