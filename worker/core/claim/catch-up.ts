@@ -102,7 +102,7 @@ function leadingClient(state: MasterState, claim: ClaimRow): string | undefined 
 
 /**
  * Whether the claim should choose its agents again, now that it catches up or has a leader, whose
- * agents it prefers. Beside its own task, a hold is likely to get that task's room, which is no gain.
+ * agents it prefers. A hold beside its own task is likely to get only that task's room.
  */
 function isMisplaced(
   { claims, index }: MasterState,

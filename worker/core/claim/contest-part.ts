@@ -11,6 +11,7 @@ import {
   scaleQuantities,
 } from "../../resources/quantities.ts";
 import type { Quantities, Resources } from "../../resources/resource.ts";
+import { groupsOf } from "../../std/groups.ts";
 import { prng } from "../../std/prng.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import { mostOf, unitOf } from "../facts/claim.ts";
@@ -27,6 +28,8 @@ import { areRelated, ORDER_WORK, timesOf } from "./precedence.ts";
 import { recentShifts } from "./recent-use.ts";
 
 const KINDS = ["cpus", "mem"];
+/** Each claim that is examined costs a check of its constraints. */
+const EXAMINED_MAX = 4;
 
 /**
  * The client's part of the room, if the policy divided it task by task, or else all of it.
@@ -42,11 +45,10 @@ export function partFor(
   const answer = claims.contestAnswers.get(clientKey(client))?.type;
   const isSuccessor = claims.recentUse.get(clientKey(claim))?.successor === keyOf.claim(claim);
   const endsAtClaim = isSuccessor && answer === "USED";
-  const relatives =
-    endsAtClaim || areRelated(claim, client) ? [] : reclaimingRelatives(state, client);
-  const reclaimers = relatives.filter((it) => couldUse(state, it, agent));
   // A client that has declined may be waiting for a larger gap.
-  if (!endsAtClaim && (reclaimers.length === 0 || (answer ?? "USED") !== "USED")) return room;
+  const mayBeCut = !endsAtClaim && (answer ?? "USED") === "USED" && !areRelated(claim, client);
+  const relatives = mayBeCut ? reclaimingRelatives(state, client) : [];
+  if (!endsAtClaim && relatives.length === 0) return room;
   const size = onlySizeOf(state, client);
   if (size === undefined) return room;
   // Reserved and spare parts are not interchangeable with the rest.
@@ -65,9 +67,11 @@ export function partFor(
   const isAsSmall = (it: ClaimRow): boolean => containsQuantities(size, timesOf(it, unitOf(it)));
   const others = endsAtClaim
     ? wantingTasksOf(state, size, mayShare).map((it) => ({ client: it, most: Infinity }))
-    : reclaimers
-        .filter((it) => mayShare(it) && isAsSmall(it))
-        .map((it) => ({ client: it, most: mostOf(it) }));
+    : demandsOn(
+        state,
+        agent,
+        relatives.filter((it) => isAsSmall(it) && mayShare(it)),
+      );
   const own = { client, count: 0, most: Infinity };
   const gains = [own, ...others.map((it) => ({ ...it, count: 0 }))];
   const byClient = new Map(gains.map((it) => [clientKey(it.client), it]));
@@ -111,6 +115,7 @@ function wantingTasksOf(
     .filter((it) => isMeant(it) && containsQuantities(size, timesOf(it, unitOf(it))));
   const isMoving = (it: Client): boolean => {
     if (!isMeant(it) || claims.contestAnswers.get(clientKey(it))?.type !== "USED") return false;
+    if (tables.framework.get(it.frameworkId)?.connection.state !== "CONNECTED") return false;
     const theirs = onlySizeOf(state, it);
     return theirs !== undefined && quantityOf(theirs, "cpus") <= quantityOf(size, "cpus");
   };
@@ -126,6 +131,19 @@ function cutTo(room: Resources, amounts: Quantities): Resources {
       ? { ...it, thousandths: quantityOf(amounts, it.name) }
       : it,
   );
+}
+
+/** How many instances each client could still use on the agent, by its first claims. */
+function demandsOn(
+  state: MasterState,
+  agent: AgentRow,
+  claims: readonly ClaimRow[],
+): { client: Client; most: number }[] {
+  return groupsOf(claims, clientKey).flatMap((own) => {
+    const usable = own.slice(0, EXAMINED_MAX).filter((it) => couldUse(state, it, agent));
+    const most = usable.reduce((sum, it) => sum + mostOf(it), 0);
+    return usable[0] ? { client: usable[0], most } : [];
+  });
 }
 
 /** A part that a sibling cannot use would go to the other team. */

@@ -69,7 +69,7 @@ function hasVictims({ index, tables }: MasterState, agentId: AgentId): boolean {
     .some((it) => it.preemption && tables.claim.has(preemptorOf(it)));
 }
 
-/** The choice of victims counts on the free room beside them. But a delivery must not fail. */
+/** Rescinds contest offers on the victims' agents, except those accepted with a delivery. */
 export function endContests(turn: Turn, victims: readonly TaskRow[]): void {
   for (const agentId of new Set(victims.map((it) => it.agentId)))
     for (const offer of turn.state.index.offersOfAgent(agentId))

@@ -86,9 +86,13 @@ function aheadOf(
   // The claim collects the room of a team that it has passed. A teammate behind that team must not
   // win it, or the claim would collect as much again.
   const isPassedTeam = (client: Client): boolean =>
-    hasPassed(client) && topRole(client.role) !== topRole(claim.role) && mayCompete(client);
+    hasPassed(client) &&
+    topRole(client.role) !== topRole(claim.role) &&
+    order.shareOf(client) > 0 &&
+    mayCompete(client);
   const yieldsTo = (client: Client): boolean =>
     !areRelated(client, claim) || outranks(state, client.role, claim.role);
+  const excluded = new Set<string>();
   // Both readings must see the same lottery.
   const seed = terms.random.below(2 ** 31);
   const recent = recentShifts(state);
@@ -99,7 +103,8 @@ function aheadOf(
     for (const client of clients) {
       if (isOwn(client)) break;
       isTeamBehind ||= isPassedTeam(client);
-      if (mayGoFirst(client) && (!isTeamBehind || yieldsTo(client))) found.add(client);
+      if (isTeamBehind && !yieldsTo(client)) excluded.add(clientKey(client));
+      else if (mayGoFirst(client)) found.add(client);
     }
     return found;
   });
@@ -113,7 +118,8 @@ function aheadOf(
     for (const client of clients) {
       if (ahead.size === 0) break;
       ahead.delete(client);
-      if (!isOwn(client) && mayGoFirst(client)) found.push(client);
+      if (!isOwn(client) && mayGoFirst(client) && !excluded.has(clientKey(client)))
+        found.push(client);
     }
     return joined(found, takers);
   });

@@ -52,13 +52,13 @@ export function takenBackBy(state: MasterState, claim: ClaimRow): (role: string)
       smaller.some((it) => wouldReclaimNext(state, it, role)));
 }
 
-/** The claims of the team's other roles that may reclaim this client's tasks, if they have room. */
+/** The claims of the team's other roles that may come to reclaim this client's tasks. */
 export function reclaimingRelatives(state: MasterState, { role }: Client): readonly ClaimRow[] {
   if (!isOn(state) || role === topRole(role) || !isPreemptible(state, role)) return [];
   const isRelative = (it: ClaimRow): boolean =>
     it.role !== role && topRole(it.role) === topRole(role) && !outranks(state, role, it.role);
   state.claims.work -= state.tables.claim.size >> 2;
-  // A service that wants more than the cluster has may be out of the queue for a moment.
+  // The queue may briefly lack a service that wants more than the cluster has, so read the table.
   return state.tables.claim.rows().filter((it) => isRelative(it) && isWaiting(state, it));
 }
 
