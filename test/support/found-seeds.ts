@@ -102,6 +102,8 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 297594,
       bug: "a hold was delivered while a more urgent claim's move to it was contested",
     },
+    { seed: 320033, bug: "a claim with victims showed a start that a reclaiming team could delay" },
+    { seed: 320197, bug: "a plan counted the room of another claim's victim as free" },
     {
       seed: 289416,
       bug: "the judge assumed that a right to reclaim one instance covered all",

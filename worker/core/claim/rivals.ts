@@ -20,7 +20,7 @@ import { clientKey, keyOf } from "../state/tables.ts";
 import { Entitlement, startsLate } from "./candidates.ts";
 import { Fitter, without } from "./openings.ts";
 import { areRelated, clientsAhead, isPrecedenceIdle } from "./precedence.ts";
-import { isWithinGuarantee } from "./queue.ts";
+import { isWithinGuarantee, reclaimingOf } from "./queue.ts";
 import { holdersOf } from "./slots.ts";
 
 /** The most pairs of a client and an agent that are examined for one claim. */
@@ -133,7 +133,7 @@ export class Rivals {
   mayBeOutranked(claim: ClaimRow, startMs: number): boolean {
     const state = this.#state;
     const { allocation, claims, index, tables } = state;
-    if (isWithinGuarantee(state, claim) || index.hasVictims(keyOf.claim(claim))) return false;
+    if (isWithinGuarantee(state, claim)) return false;
     const { reclaimAfterMs = Infinity } = tables.cluster.get("cluster")?.sharing ?? {};
     const mayBeGuaranteed = (other: ClaimRow): boolean => {
       const team = topRole(other.role);
@@ -149,6 +149,12 @@ export class Rivals {
       !outranks(state, claim.role, role) &&
       (reclaims || tables.belowDue.has(role) || this.#nowMs + reclaimAfterMs <= startMs);
     const all = [...claims.ranks.keys()].flatMap((key) => tables.claim.get(key) ?? []);
+    // Its victims protect it only within its team, unless it is itself reclaiming.
+    if (index.hasVictims(keyOf.claim(claim)))
+      return (
+        reclaimingOf(state, claim, { ignoresHolds: true }) === undefined &&
+        all.some((it) => topRole(it.role) !== topRole(claim.role) && mayReclaim(it))
+      );
     const mayReplace = (it: ClaimRow): boolean =>
       it.reclaims === true && !outranks(state, claim.role, it.role);
     return (

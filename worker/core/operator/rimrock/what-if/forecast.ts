@@ -4,7 +4,7 @@
  */
 
 import { builtInOfPrincipal } from "../../../../api/built-ins.ts";
-import type { ExecutorId, FrameworkId } from "../../../../protocol/ids.ts";
+import type { AgentId, ExecutorId, FrameworkId } from "../../../../protocol/ids.ts";
 import type * as rimrock from "../../../../protocol/rimrock/operator.ts";
 import { add, common } from "../../../../resources/algebra.ts";
 import { defined } from "../../../../std/assert.ts";
@@ -334,7 +334,11 @@ function chooseInQueue(
   const chooseBeside = (known: readonly TaskRow[]): Chosen | undefined => {
     const open = bestOf(openingsBy(turn, claim, nowMs), count).map(({ agentId }) => agentId);
     const chosen = choose(turn, new Fitter(state, claim), entitlement, { count, known, open });
-    return chosen && countIn(chosen) > 0 ? chosen : undefined;
+    if (!chosen || countIn(chosen) === 0) return undefined;
+    // `choose` counts the room of victims that end within the notice, but that room is not free.
+    const isAwaited = (id: AgentId): boolean =>
+      !open.includes(id) && !chosen.victims.some(({ frees }) => frees.has(id));
+    return withStopping(state, chosen, isAwaited);
   };
   const at = queue.findIndex(({ seq }) => seq === claim.seq);
   const later = at < 0 ? [] : queue.slice(at + 1);
@@ -369,10 +373,21 @@ function inVictimsRoom(
   return withoutHolds(state, preempting, () => {
     const collected = chooseBeside([]);
     const choice = collected ? undefined : chooseBeside(known);
-    if (choice === undefined) return collected;
-    const stopping = unitsIn(known.filter(({ agentId }) => choice.places.has(agentId)));
-    return { ...choice, stopping: stopping.map((it) => membersOf(state, it)) };
+    return choice ? withStopping(state, choice, () => true) : collected;
   });
+}
+
+/** Adds other claims' victims on those of the chosen agents where the choice awaits them. */
+function withStopping(
+  state: MasterState,
+  choice: Chosen,
+  isAwaited: (id: AgentId) => boolean,
+): Chosen {
+  const known = state.index
+    .victims()
+    .filter((it) => holdsResources(it) && choice.places.has(it.agentId) && isAwaited(it.agentId));
+  if (known.length === 0) return choice;
+  return { ...choice, stopping: unitsIn(known).map((it) => membersOf(state, it)) };
 }
 
 function withoutHolds<T>(state: MasterState, claims: readonly ClaimRow[], read: () => T): T {
