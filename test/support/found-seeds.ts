@@ -32,6 +32,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 40305,
       bug: "a contest's winner left no part to a teammate that was between two claims",
     },
+    { seed: 41042, bug: "each gang of a queue passed a teammate that had no tasks" },
     { seed: 39501, bug: "a teammate kept winning what a large task collected from another team" },
     { seed: 39947, bug: "each run of a series that caught up held beside its predecessor" },
     {

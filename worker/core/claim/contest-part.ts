@@ -72,6 +72,7 @@ export function partFor(
         agent,
         relatives.filter((it) => isAsSmall(it) && mayShare(it)),
       );
+  if (!endsAtClaim && others.length === 0) return room;
   const own = { client, count: 0, most: Infinity };
   const gains = [own, ...others.map((it) => ({ ...it, count: 0 }))];
   const byClient = new Map(gains.map((it) => [clientKey(it.client), it]));
@@ -133,26 +134,28 @@ function cutTo(room: Resources, amounts: Quantities): Resources {
   );
 }
 
-/** How many instances each client could still use on the agent, by its first claims. */
+/** How many instances each client asks for, in its first claims that could use the agent. */
 function demandsOn(
   state: MasterState,
   agent: AgentRow,
   claims: readonly ClaimRow[],
 ): { client: Client; most: number }[] {
   return groupsOf(claims, clientKey).flatMap((own) => {
-    const usable = own.slice(0, EXAMINED_MAX).filter((it) => couldUse(state, it, agent));
+    const usable = own
+      .filter((it) => couldUseRoom(state, it))
+      .slice(0, EXAMINED_MAX)
+      .filter((it) => new Fitter(state, it).accepts(agent));
     const most = usable.reduce((sum, it) => sum + mostOf(it), 0);
     return usable[0] ? { client: usable[0], most } : [];
   });
 }
 
 /** A part that a sibling cannot use would go to the other team. */
-function couldUse(state: MasterState, claim: ClaimRow, agent: AgentRow): boolean {
+function couldUseRoom(state: MasterState, claim: ClaimRow): boolean {
   const { obstacle } = state.tables.plan.get(keyOf.claim(claim)) ?? {};
   return (
     (obstacle === undefined || obstacle.type === "NO_ROOM" || hasSomeRoom(obstacle)) &&
-    state.tables.framework.get(claim.frameworkId)?.connection.state === "CONNECTED" &&
-    new Fitter(state, claim).accepts(agent)
+    state.tables.framework.get(claim.frameworkId)?.connection.state === "CONNECTED"
   );
 }
 

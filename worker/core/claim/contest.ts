@@ -69,7 +69,7 @@ function hasVictims({ index, tables }: MasterState, agentId: AgentId): boolean {
     .some((it) => it.preemption && tables.claim.has(preemptorOf(it)));
 }
 
-/** Rescinds contest offers on the victims' agents, except those accepted with a delivery. */
+/** Rescinds contest offers on the victims' agents, unless they come with a delivery. */
 export function endContests(turn: Turn, victims: readonly TaskRow[]): void {
   for (const agentId of new Set(victims.map((it) => it.agentId)))
     for (const offer of turn.state.index.offersOfAgent(agentId))

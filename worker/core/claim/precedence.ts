@@ -8,7 +8,7 @@
 
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import type { AgentId } from "../../protocol/ids.ts";
-import { quantitiesOf, scaleQuantities } from "../../resources/quantities.ts";
+import { isEmptyQuantities, quantitiesOf, scaleQuantities } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { type Prng, prng } from "../../std/prng.ts";
@@ -84,14 +84,17 @@ function aheadOf(
     isRival(client) && !outranks(state, claim.role, client.role) && !isTakenBack(client.role);
   const mayGoFirst = (client: Client): boolean => !hasPassed(client) && mayCompete(client);
   // The claim collects the room of a team that it has passed. A teammate behind that team must not
-  // win it, or the claim would collect as much again.
+  // win it, or the claim would collect as much again. A team without a share has no such room.
   const isPassedTeam = (client: Client): boolean =>
     hasPassed(client) &&
     topRole(client.role) !== topRole(claim.role) &&
     order.shareOf(client) > 0 &&
     mayCompete(client);
+  // A teammate that runs nothing would be passed by each of the client's claims, and starve.
   const yieldsTo = (client: Client): boolean =>
-    !areRelated(client, claim) || outranks(state, client.role, claim.role);
+    !areRelated(client, claim) ||
+    outranks(state, client.role, claim.role) ||
+    isEmptyQuantities(order.useOf(client));
   const excluded = new Set<string>();
   // Both readings must see the same lottery.
   const seed = terms.random.below(2 ** 31);

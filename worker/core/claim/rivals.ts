@@ -149,11 +149,12 @@ export class Rivals {
       !outranks(state, claim.role, role) &&
       (reclaims || tables.belowDue.has(role) || this.#nowMs + reclaimAfterMs <= startMs);
     const all = [...claims.ranks.keys()].flatMap((key) => tables.claim.get(key) ?? []);
-    // Its victims protect it only within its team, unless it is itself reclaiming.
+    // Victims keep it ahead within its team, and of a team that reclaims only if it reclaims too.
     if (index.hasVictims(keyOf.claim(claim)))
       return (
-        reclaimingOf(state, claim, { ignoresHolds: true }) === undefined &&
-        all.some((it) => topRole(it.role) !== topRole(claim.role) && mayReclaim(it))
+        all.some(mayBeGuaranteed) ||
+        (reclaimingOf(state, claim, { ignoresHolds: true }) === undefined &&
+          all.some((it) => topRole(it.role) !== topRole(claim.role) && mayReclaim(it)))
       );
     const mayReplace = (it: ClaimRow): boolean =>
       it.reclaims === true && !outranks(state, claim.role, it.role);

@@ -332,12 +332,15 @@ function chooseInQueue(
   const entitlement = new Entitlement(state, claim);
   state.claims.passed = entitlement.hasTargets() ? passed : new Set();
   const chooseBeside = (known: readonly TaskRow[]): Chosen | undefined => {
-    const open = bestOf(openingsBy(turn, claim, nowMs), count).map(({ agentId }) => agentId);
+    const openings = openingsBy(turn, claim, nowMs);
+    const open = bestOf(openings, count).map(({ agentId }) => agentId);
     const chosen = choose(turn, new Fitter(state, claim), entitlement, { count, known, open });
     if (!chosen || countIn(chosen) === 0) return undefined;
     // `choose` counts the room of victims that end within the notice, but that room is not free.
+    const readyOn = (id: AgentId): number =>
+      openings.reduce((sum, it) => sum + (it.agentId === id ? it.count : 0), 0);
     const isAwaited = (id: AgentId): boolean =>
-      !open.includes(id) && !chosen.victims.some(({ frees }) => frees.has(id));
+      (chosen.places.get(id) ?? 0) > readyOn(id) && !chosen.victims.some((it) => it.frees.has(id));
     return withStopping(state, chosen, isAwaited);
   };
   const at = queue.findIndex(({ seq }) => seq === claim.seq);
