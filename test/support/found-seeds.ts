@@ -32,6 +32,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 40305,
       bug: "a contest's winner left no part to a teammate that was between two claims",
     },
+    { seed: 41478, bug: "each client of a team passed the other teams after an hour, all at once" },
     { seed: 41042, bug: "each gang of a queue passed a teammate that had no tasks" },
     { seed: 39501, bug: "a teammate kept winning what a large task collected from another team" },
     { seed: 39947, bug: "each run of a series that caught up held beside its predecessor" },
@@ -104,6 +105,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       bug: "a hold was delivered while a more urgent claim's move to it was contested",
     },
     { seed: 320033, bug: "a claim with victims showed a start that a reclaiming team could delay" },
+    { seed: 324935, bug: "the judge ignored that refused launches count toward the crash limit" },
     { seed: 320197, bug: "a plan counted the room of another claim's victim as free" },
     {
       seed: 289416,

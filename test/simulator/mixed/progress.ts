@@ -66,7 +66,23 @@ function unheldBy(now: Moment, holders: readonly Work[]) {
 /** Whether it surely waits, and neither for a backoff nor for one particular machine. */
 function seeksRoom(now: Moment, work: Work): boolean {
   const isTied = work.kind === "daemon" || (work.volume && now.started(work).length > 0);
-  return now.waiting.includes(work) && !isTied && !isCrashing(work) && work.kind !== "oneOff";
+  const isDelayed = isCrashing(work) || mayBeAtCrashLimit(now, work);
+  return now.waiting.includes(work) && !isTied && !isDelayed && work.kind !== "oneOff";
+}
+
+/**
+ * A minute of refused launches counts about 17 of the 20 failures that `crashLimit` allows, until
+ * an instance has run for a minute. At that limit, the next launch waits for five minutes.
+ */
+function mayBeAtCrashLimit(now: Moment, work: Work): boolean {
+  const refusal = isService(work) ? now.all("refuseUser", work).at(-1) : undefined;
+  const since = refusal ? now.started(work).filter((it) => it.start > refusal.at) : [];
+  const crashes = since.filter((it) => it.state === "failed" && it.end <= now.at);
+  return (
+    crashes.length >= 2 &&
+    crashes.every((it) => it.end - it.start < 60) &&
+    crashes.some((it) => now.at < it.end + 300 + STEP_SECONDS)
+  );
 }
 
 /** Holds count toward a limit, and a person's later runs wait behind one that is at the limit. */
@@ -95,6 +111,7 @@ export function* judgeServices(moments: Moments) {
     const since = Math.min(at, ...cuts.map((it) => it.at));
     for (const work of after.works.filter((it) => isService(it) && !isCrashing(it))) {
       if (work.kind === "daemon" || (after.notice(work) && !work.volume)) continue;
+      if (mayBeAtCrashLimit(after, work)) continue;
       // A returned agent has put the team's services above its limit, and then an instance ends.
       const endsOver = ({ end }: Placed): boolean => {
         const then = new Moment(history, end - 0.001);

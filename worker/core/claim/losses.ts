@@ -41,6 +41,12 @@ export function lossesFor(state: MasterState, claim: ClaimRow, agentId?: AgentId
  * as large, the two can take turns. So it must not leave another team with less than its own has.
  */
 export function otherTeamsLosses(state: MasterState, claim: ClaimRow, agentId?: AgentId): Shift[] {
+  const isOfTeam = (task: TaskRow): boolean => topRole(task.role) === topRole(claim.role);
+  return isBesideTeammate(state, claim, agentId) ? shiftsFor(state, claim, agentId, isOfTeam) : [];
+}
+
+/** Whether the claim holds room beside a teammate's task that is as large, and will end. */
+export function isBesideTeammate(state: MasterState, claim: ClaimRow, agentId?: AgentId): boolean {
   const { allocation, index } = state;
   const size = scaleQuantities(claim.resources, unitOf(claim));
   // Only the kinds that the claim needs count, because a GPU frees few CPUs.
@@ -51,16 +57,14 @@ export function otherTeamsLosses(state: MasterState, claim: ClaimRow, agentId?: 
     ]);
     return dominantShare(Object.fromEntries(needed), allocation.total).share;
   };
-  const isOfTeam = (task: TaskRow): boolean => topRole(task.role) === topRole(claim.role);
   const isAsLarge = (task: TaskRow): boolean =>
-    isOfTeam(task) &&
+    topRole(task.role) === topRole(claim.role) &&
     clientKey(task) !== clientKey(claim) &&
     holdsResources(task) &&
     endMsOf(state, task) !== NEVER &&
     shareOf(quantitiesOf(task.resources)) >= shareOf(size);
   const holds = sampledHolds(state, claim, agentId);
-  const isBesideOne = holds.some((hold) => index.tasksOfAgent(hold.agentId).some(isAsLarge));
-  return isBesideOne ? shiftsFor(state, claim, agentId, isOfTeam) : [];
+  return holds.some((hold) => index.tasksOfAgent(hold.agentId).some(isAsLarge));
 }
 
 /**

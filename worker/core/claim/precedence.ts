@@ -24,7 +24,7 @@ import { claimKey, clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { Colleagues } from "./colleagues.ts";
 import { gpuClaimants, isGpuFirst, mayWantGpus, orderFor } from "./gpus.ts";
-import { lossesFor, otherTeamsLosses, sizeShifts } from "./losses.ts";
+import { isBesideTeammate, lossesFor, otherTeamsLosses, sizeShifts } from "./losses.ts";
 import { claimKeyOf, Fitter } from "./openings.ts";
 import { REVIEW_INTERVAL_MS, STALL_MS, updatePlan } from "./plans.ts";
 import { ranksAsGuaranteed } from "./queue.ts";
@@ -255,12 +255,29 @@ export function promoteOverdue({ state, nowMs, random }: Turn): void {
       const ahead = aheadOf(state, claim, { random }).filter(
         (it) => precedence?.ahead.has(clientKey(it)) ?? true,
       );
-      const higher = ahead.filter(({ role }) => outranks(state, role, claim.role));
+      // Otherwise a team would get one overdue task for each of its clients, all at the same time.
+      const awaitsTurn = isBesideTeammate(state, claim) || followsTeammate(state, claim);
+      const staying = ahead.filter(
+        ({ role }) =>
+          outranks(state, role, claim.role) ||
+          (awaitsTurn && topRole(role) !== topRole(claim.role)),
+      );
       // It must not pass the claims that have got precedence meanwhile.
-      if (higher.length < ahead.length) claims.precedences.delete(key);
-      setPrecedence(state, key, higher, { isFirstOfSize: true, isFirm: true });
+      if (staying.length < ahead.length) claims.precedences.delete(key);
+      setPrecedence(state, key, staying, { isFirstOfSize: true, isFirm: true });
     }
   }
+}
+
+/** Whether a teammate's claim that is as large has passed everybody, and is collecting room. */
+function followsTeammate({ allocation, claims, tables }: MasterState, claim: ClaimRow): boolean {
+  const shareOf = (it: ClaimRow): number =>
+    dominantShare(timesOf(it, unitOf(it)), allocation.total).share;
+  claims.work -= claims.precedences.size >> 2;
+  return [...claims.precedences].some(([key, { ahead }]) => {
+    const other = ahead.size === 0 && claims.starts.has(key) ? tables.claim.get(key) : undefined;
+    return other && areRelated(other, claim) && shareOf(other) >= shareOf(claim);
+  });
 }
 
 function setPrecedence(
