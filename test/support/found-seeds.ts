@@ -33,6 +33,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       bug: "a contest's winner left no part to a teammate that was between two claims",
     },
     { seed: 41478, bug: "each client of a team passed the other teams after an hour, all at once" },
+    { seed: 41420, bug: "a queue of gangs won all the room that a large task had left" },
     { seed: 41042, bug: "each gang of a queue passed a teammate that had no tasks" },
     { seed: 39501, bug: "a teammate kept winning what a large task collected from another team" },
     { seed: 39947, bug: "each run of a series that caught up held beside its predecessor" },

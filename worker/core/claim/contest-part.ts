@@ -5,6 +5,7 @@
  */
 
 import {
+  addQuantities,
   containsQuantities,
   quantitiesOf,
   quantityOf,
@@ -159,16 +160,26 @@ function couldUseRoom(state: MasterState, claim: ClaimRow): boolean {
   );
 }
 
-/** Undefined unless the client runs tasks of one size, and claims nothing larger. */
+/**
+ * Undefined unless the client runs tasks of one size, and claims nothing larger. A gang counts as
+ * one task, if its members may share an agent.
+ */
 function onlySizeOf({ claims, index }: MasterState, client: Client): Quantities | undefined {
   const isOwn = ({ role }: Client): boolean => role === client.role;
   const tasks = index.tasksOfFramework(client.frameworkId).filter(isOwn).filter(holdsResources);
   claims.work -= tasks.length >> 2;
-  const [size, ...others] = tasks.map(({ resources }) => quantitiesOf(resources));
-  if (size === undefined || tasks.some(({ terms }) => terms?.unit !== undefined)) return undefined;
+  const units = groupsOf(tasks, ({ id, terms }) =>
+    terms?.unit ? `unit ${terms.unit}` : `task ${id}`,
+  );
+  const [size, ...others] = units.map((members) =>
+    members.map(({ resources }) => quantitiesOf(resources)).reduce(addQuantities),
+  );
+  if (size === undefined) return undefined;
   const claimed = index.claimsOfFramework(client.frameworkId).filter(isOwn);
+  const isCovered = (it: ClaimRow): boolean =>
+    containsQuantities(size, timesOf(it, unitOf(it))) && (it.perAgent ?? Infinity) >= unitOf(it);
   const isUniform =
     others.every((it) => containsQuantities(it, size) && containsQuantities(size, it)) &&
-    claimed.every((it) => containsQuantities(size, timesOf(it, unitOf(it))));
+    claimed.every(isCovered);
   return isUniform ? size : undefined;
 }
