@@ -96,9 +96,8 @@ export function runCommands(
       if (command.number <= BigInt(agent.lastCommand)) continue;
       state.agent.put({ ...agent, lastCommand: String(command.number) });
     }
+    if (command.type === "RUN_TASK" || command.type === "RUN_TASK_GROUP") noteReactivation(state);
     handlers[command.type](state, context, command);
-    // A reactivated agent may get a drain's last acknowledgement together with its next task.
-    if (command.type === "ACKNOWLEDGE") endDrain(state);
     if (state.exitWhenEmpty?.type === "MASTER_SHUTDOWN") return;
   }
 }
@@ -272,6 +271,16 @@ function startDrain(state: AgentState, context: StepContext, command: link.Comma
       longestMs === undefined ? undefined : Math.min(taskGraceMs(taskInfo(state, run)), longestMs);
     killRun(state, context, run, { cause: "KILLED", graceMs });
   }
+}
+
+/**
+ * A task after the drain's last end shows that the master has reactivated the agent. An
+ * acknowledgement may have been lost, and each dropped task would add an update to wait for.
+ */
+function noteReactivation(state: AgentState): void {
+  if (!state.drain.has("drain")) return;
+  const isDraining = [...state.run.values()].some((run) => isLive(run) && !isAbandoned(run));
+  if (!isDraining) state.drain.delete("drain");
 }
 
 export function endDrain(state: AgentState): void {

@@ -196,3 +196,13 @@ test("a task that arrives with the drain's last acknowledgement runs", () => {
   );
   expect(types(effects)).toContain("LAUNCH");
 });
+
+test("a task runs after a reactivation, although the drain's last acknowledgement was lost", () => {
+  const bench = running();
+  drain(bench, 2);
+  bench.ended(1, signaled("SIGTERM", 15));
+  bench.reportDone();
+  expect(bench.state.drain.size).toBe(1);
+  expect(types(bench.run(3, task("t3")))).toContain("LAUNCH");
+  expect(bench.state.drain.size).toBe(0);
+});
