@@ -34,6 +34,10 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     },
     { seed: 41478, bug: "each client of a team passed the other teams after an hour, all at once" },
     { seed: 41420, bug: "a queue of gangs won all the room that a large task had left" },
+    {
+      seed: 42044,
+      bug: "the judge compared a team with a task that the other had not yet got back",
+    },
     { seed: 41042, bug: "each gang of a queue passed a teammate that had no tasks" },
     { seed: 39501, bug: "a teammate kept winning what a large task collected from another team" },
     { seed: 39947, bug: "each run of a series that caught up held beside its predecessor" },
@@ -107,6 +111,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     },
     { seed: 320033, bug: "a claim with victims showed a start that a reclaiming team could delay" },
     { seed: 324935, bug: "the judge ignored that refused launches count toward the crash limit" },
+    { seed: 326127, bug: "a reactivated agent dropped every task after a lost acknowledgement" },
     { seed: 320197, bug: "a plan counted the room of another claim's victim as free" },
     {
       seed: 289416,

@@ -89,18 +89,23 @@ export function judge(scenario: Scenario, used: readonly number[]) {
   return { verdicts, utilization: utilizationOf(used), possibleUtilization: possible };
 }
 
-/** Whether the team, even with 10% more use, would go before another that wants more. */
+/**
+ * Whether the team, even with 10% more use, would go before another that wants more. The policy
+ * compares them when one of the other's tasks has ended, so that task does not count.
+ */
 function isBelowShare(scenario: Scenario, used: readonly number[], at: number): boolean {
   const { agents, teams, weights = {} } = scenario;
   const nodes = nodesOf(teams);
-  const shareOf = (node: string): number => {
-    const below = used.map((count, it) => (nodes[it].includes(node) ? count : 0));
+  const shareOf = (node: string, ended?: number): number => {
+    const below = used.map((count, it) =>
+      nodes[it].includes(node) ? Math.max(0, count - Number(it === ended)) : 0,
+    );
     return dominantShare(useOf(teams, below), sum(agents)) / (weights[node] ?? 1);
   };
   return teams.some(({ demand = Infinity }, other) => {
     if (other === at || used[other] >= LAUNCHED * demand) return false;
     const depth = nodes[at].findIndex((node, level) => node !== nodes[other][level]);
-    return 1.1 * shareOf(nodes[at][depth]) < shareOf(nodes[other][depth]);
+    return 1.1 * shareOf(nodes[at][depth]) < shareOf(nodes[other][depth], other);
   });
 }
 

@@ -36,6 +36,8 @@ import { contendersOf, HOLDING_MAX } from "./slots.ts";
 export const ORDER_WORK = 3;
 /** Each precedence costs a pass over the queue, so only so many overdue claims get it. */
 const PRECEDENCES_MAX = 2 * HOLDING_MAX;
+/** A teammate's task may run for days, so an overdue claim waits only so many times as long. */
+const TURN_FACTOR = 6;
 
 /**
  * The clients that are offered the claim's resources before it gets them, best first. `agentId`
@@ -231,7 +233,8 @@ function hasKnownStart(
 /**
  * A role that can never reach its share, for example because its tasks leave awkward gaps, stays
  * ahead of others for good. A claim that is the first of its size therefore waits for smaller
- * shares no longer than a stalled claim does. After that, only higher priorities go first.
+ * shares no longer than a stalled claim does. After that, only higher priorities go first, and
+ * for a while longer other teams, if it is a teammate's turn.
  */
 export function promoteOverdue({ state, nowMs, random }: Turn): void {
   const { claims, tables } = state;
@@ -256,7 +259,9 @@ export function promoteOverdue({ state, nowMs, random }: Turn): void {
         (it) => precedence?.ahead.has(clientKey(it)) ?? true,
       );
       // Otherwise a team would get one overdue task for each of its clients, all at the same time.
-      const awaitsTurn = isBesideTeammate(state, claim) || followsTeammate(state, claim);
+      const awaitsTurn =
+        nowMs < waitsSinceMs + TURN_FACTOR * patienceMs &&
+        (isBesideTeammate(state, claim) || followsTeammate(state, claim));
       const staying = ahead.filter(
         ({ role }) =>
           outranks(state, role, claim.role) ||

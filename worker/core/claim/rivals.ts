@@ -149,7 +149,8 @@ export class Rivals {
       !outranks(state, claim.role, role) &&
       (reclaims || tables.belowDue.has(role) || this.#nowMs + reclaimAfterMs <= startMs);
     const all = [...claims.ranks.keys()].flatMap((key) => tables.claim.get(key) ?? []);
-    // Victims keep it ahead within its team, and of a team that reclaims only if it reclaims too.
+    // A claim with victims stays ahead of its teammates. A reclaiming team passes it, unless it is
+    // reclaiming too.
     if (index.hasVictims(keyOf.claim(claim)))
       return (
         all.some(mayBeGuaranteed) ||
