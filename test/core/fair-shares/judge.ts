@@ -102,10 +102,11 @@ function isBelowShare(scenario: Scenario, used: readonly number[], at: number): 
     );
     return dominantShare(useOf(teams, below), sum(agents)) / (weights[node] ?? 1);
   };
-  return teams.some(({ demand = Infinity }, other) => {
+  return teams.some(({ demand = Infinity, seconds }, other) => {
     if (other === at || used[other] >= LAUNCHED * demand) return false;
     const depth = nodes[at].findIndex((node, level) => node !== nodes[other][level]);
-    return 1.1 * shareOf(nodes[at][depth]) < shareOf(nodes[other][depth], other);
+    const ended = seconds < Infinity ? other : undefined;
+    return 1.1 * shareOf(nodes[at][depth]) < shareOf(nodes[other][depth], ended);
   });
 }
 

@@ -36,7 +36,10 @@ import { contendersOf, HOLDING_MAX } from "./slots.ts";
 export const ORDER_WORK = 3;
 /** Each precedence costs a pass over the queue, so only so many overdue claims get it. */
 const PRECEDENCES_MAX = 2 * HOLDING_MAX;
-/** A teammate's task may run for days, so an overdue claim waits only so many times as long. */
+/**
+ * A teammate's turn may last for days, so an overdue claim waits only so many times as long. After
+ * that, its team may exceed its share, which is better than a claim that starves.
+ */
 const TURN_FACTOR = 6;
 
 /**

@@ -174,9 +174,9 @@ export function keptOf(state: State, replicas: Replicas): Kept | undefined {
   // Such an instance makes no claim, so kept room might be in its way. A lost one keeps only quota.
   const isOnlyForLost = pending.some((it) => isWaiting(it) && isProtected(it));
   const lost = all.filter((it) => it.goal === "RUNNING" && it.lostSinceMs !== undefined);
-  // The master would spend the amount on another waiting instance's room first.
-  const hasRoomKept = (it: InstanceRow) => isWaiting(it) && !isProtected(it) && !lost.includes(it);
-  if (isOnlyForLost && pending.some(hasRoomKept)) return undefined;
+  if (isOnlyForLost && lost.length === 0) return undefined;
+  // The master spends the amount on other waiting instances' room first, so it must cover them too.
+  const withRoom = pending.filter((it) => isWaiting(it) && !isProtected(it) && !lost.includes(it));
   const wanted = spec.rimrock.everyAgent
     ? all.filter(({ goal }) => goal === "RUNNING").length
     : target.count;
@@ -203,7 +203,7 @@ export function keptOf(state: State, replicas: Replicas): Kept | undefined {
     const unmet = Math.max(lacking, sumOf(waiting, kind));
     // The room of a replaced instance would go to one that never had any, with another's quota.
     const most = (kept.hadCount ?? Infinity) * each - sumOf(staying, kind);
-    const needed = isOnlyForLost ? sumOf(lost, kind) : Math.min(unmet, most);
+    const needed = isOnlyForLost ? sumOf([...lost, ...withRoom], kind) : Math.min(unmet, most);
     const amount = Math.round(needed * 1_000) / 1_000;
     return amount > 0 ? [[kind, Math.min(amount, CLAIM_AMOUNT_MAX)] as const] : [];
   });
