@@ -9,7 +9,7 @@ import { meteredIn, quantityOf } from "../../resources/quantities.ts";
 import { topRole } from "../../resources/roles.ts";
 import { hasSpare } from "../../resources/spare.ts";
 import { groupBy } from "../../std/groups.ts";
-import { isOfferForSuccessors } from "../facts/kept.ts";
+import { isOfferForSuccessors, returnedReservationsOf } from "../facts/kept.ts";
 import { rescindOffer, rescindOffersOfAgent } from "../offer/offer.ts";
 import type { AgentRow, ExecutorRow, OfferRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -26,15 +26,20 @@ export function rescindOverLimits(turn: Turn): void {
 
 /** The offers that restart services which would be within their limit without batch work. */
 function restartsWithinLimits(state: MasterState): ReadonlySet<OfferRow> {
-  const { tables, allocation } = state;
+  const { tables, allocation, index } = state;
   const offers = tables.offer.rows().filter((it) => isOfferForSuccessors(state, it));
   const fitting = [...groupBy(offers, ({ role }) => topRole(role))].filter(([top, own]) => {
     const limits = tables.role.get(top)?.quota?.limits ?? {};
     const offered = meteredIn(own.flatMap((it) => allocation.counted(it).resources));
+    const rows = own.flatMap(({ id, agentId }) =>
+      index.keptOfAgent(agentId).filter(({ offerId }) => offerId === id),
+    );
+    const returned = returnedReservationsOf(state, rows);
     return Object.entries(offered).every(
       ([kind, amount]) =>
         !Object.hasOwn(limits, kind) ||
-        allocation.roleUse().lastingOrKeptIn(top, kind) + amount <= quantityOf(limits, kind),
+        allocation.roleUse().lastingOrKeptIn(top, kind) + amount <=
+          quantityOf(limits, kind) + quantityOf(returned, kind),
     );
   });
   return new Set(fitting.flatMap(([, own]) => own));

@@ -18,7 +18,7 @@ import { defined } from "../../std/assert.ts";
 import { isSameJson } from "../../std/plain-json.ts";
 import type { Change } from "../../std/table.ts";
 import { isInService, isRegistered } from "../facts/agent.ts";
-import { isForSuccessor } from "../facts/kept.ts";
+import { isForSuccessor, RETURN_MS, returnedReservationsOf } from "../facts/kept.ts";
 import type { Holder } from "../facts/task.ts";
 import { rescindOffer } from "../offer/offer.ts";
 import type { KeptRow, KeptStage } from "../state/kept-rows.ts";
@@ -30,8 +30,6 @@ import { without } from "./openings.ts";
 
 /** How long a framework that has heard of an end has to ask for the resources. */
 const GRACE_MS = 5_000;
-/** How long after its return an agent may still have instances that were replaced elsewhere. */
-const RETURN_MS = 60_000;
 
 export function graceFrom(nowMs: number, { isKnown }: { readonly isKnown: boolean }): KeptStage {
   return { state: "GRACE", endsMs: nowMs + GRACE_MS, isKnown };
@@ -243,8 +241,11 @@ function withinLimit(state: MasterState, row: KeptRow, offered: Quantities = {})
   const limits = tables.role.get(top)?.quota?.limits;
   if (limits === undefined) return row.wanted;
   const [own, use] = [meteredIn(row.resources), allocation.roleUse()];
+  const returned = returnedReservationsOf(state, [row]);
   const takenOf = (kind: string): number =>
-    isForSuccessor(state, row) ? use.lastingOrKeptIn(top, kind) : use.usedBy(top, kind);
+    isForSuccessor(state, row)
+      ? use.lastingOrKeptIn(top, kind) - quantityOf(returned, kind)
+      : use.usedBy(top, kind);
   const left = new Map(
     Object.entries(limits).map(([kind, limit]) => [
       kind,
