@@ -7,6 +7,7 @@ import {
   isCrashing,
   isService,
   type Task,
+  teamOf,
   type Work,
 } from "./scenario.ts";
 
@@ -28,7 +29,13 @@ export function aftermathOf(history: History, action: Action, work: Work) {
   // A victim's queue takes back the room that the service leaves.
   const isRefill = (task: Placed) =>
     killed.some((it) => it.name === task.name && it.end <= task.start);
+  // The end of its own team's task on a drained machine frees quota, and lowers the team's share.
+  const finished = history.tasks
+    .filter((it) => it.machine === machine && it.state === "finished")
+    .map(last.placed)
+    .filter((it) => teamOf(it) === teamOf(work));
   const events = [
+    ...finished.map((it) => it.end),
     ...history.actions.filter((it) => it !== action).map((it) => it.at),
     ...others.filter((it) => !isRefill(it)).map((it) => it.start),
     ...others.filter((it) => it.state !== "killed" || isService(it)).map((it) => it.end),

@@ -9,7 +9,7 @@ import { meteredIn, quantityOf } from "../../resources/quantities.ts";
 import { topRole } from "../../resources/roles.ts";
 import { hasSpare } from "../../resources/spare.ts";
 import { groupBy } from "../../std/groups.ts";
-import { isOfferForSuccessors, returnedReservationsOf } from "../facts/kept.ts";
+import { isOfferForSuccessors, returnedIdleOf } from "../facts/kept.ts";
 import { rescindOffer, rescindOffersOfAgent } from "../offer/offer.ts";
 import type { AgentRow, ExecutorRow, OfferRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -34,7 +34,7 @@ function restartsWithinLimits(state: MasterState): ReadonlySet<OfferRow> {
     const rows = own.flatMap(({ id, agentId }) =>
       index.keptOfAgent(agentId).filter(({ offerId }) => offerId === id),
     );
-    const returned = returnedReservationsOf(state, rows);
+    const returned = returnedIdleOf(state, rows);
     return Object.entries(offered).every(
       ([kind, amount]) =>
         !Object.hasOwn(limits, kind) ||

@@ -18,7 +18,7 @@ import { defined } from "../../std/assert.ts";
 import { isSameJson } from "../../std/plain-json.ts";
 import type { Change } from "../../std/table.ts";
 import { isInService, isRegistered } from "../facts/agent.ts";
-import { isForSuccessor, RETURN_MS, returnedReservationsOf } from "../facts/kept.ts";
+import { isForSuccessor, RETURN_MS, returnedIdleOf } from "../facts/kept.ts";
 import type { Holder } from "../facts/task.ts";
 import { rescindOffer } from "../offer/offer.ts";
 import type { KeptRow, KeptStage } from "../state/kept-rows.ts";
@@ -195,7 +195,11 @@ function setAside(turn: Turn, row: KeptRow): void {
     return;
   }
   if (row.offerId !== undefined) return;
-  const allowed = turn.nowMs < settledMsOf(state, row) ? row.wanted : withinLimit(state, row);
+  // Only after the wait does it show which of the returned reservations stay idle.
+  const allowed =
+    turn.nowMs < settledMsOf(state, row)
+      ? row.wanted
+      : withinLimit(state, row, { idle: returnedIdleOf(state, [row]) });
   const wanted = keepableIn(state, { ...row, resources: allowed });
   const roomOf = (): Resources | undefined => {
     const free = allocation.free(agent);
@@ -226,7 +230,7 @@ export function awaitsQuota({ state, nowMs }: Turn, row: KeptRow): boolean {
     .rows()
     .filter(({ role, delivery }) => delivery?.isKept && topRole(role) === topRole(row.role))
     .flatMap(({ resources }) => resources);
-  return !equals(withinLimit(state, row, meteredIn(offered)), row.wanted);
+  return !equals(withinLimit(state, row, { offered: meteredIn(offered) }), row.wanted);
 }
 
 /** `room` is undefined on an agent that is overcommitted. */
@@ -235,16 +239,19 @@ function isInTheWay(offered: Resources, wanted: Resources, room: Resources | und
 }
 
 /** Holds, and offers beyond `offered`, give way and do not count. Nor do others' guarantees. */
-function withinLimit(state: MasterState, row: KeptRow, offered: Quantities = {}): Resources {
+function withinLimit(
+  state: MasterState,
+  row: KeptRow,
+  { offered = {}, idle = {} }: { readonly offered?: Quantities; readonly idle?: Quantities },
+): Resources {
   const { tables, allocation } = state;
   const top = topRole(row.role);
   const limits = tables.role.get(top)?.quota?.limits;
   if (limits === undefined) return row.wanted;
   const [own, use] = [meteredIn(row.resources), allocation.roleUse()];
-  const returned = returnedReservationsOf(state, [row]);
   const takenOf = (kind: string): number =>
     isForSuccessor(state, row)
-      ? use.lastingOrKeptIn(top, kind) - quantityOf(returned, kind)
+      ? use.lastingOrKeptIn(top, kind) - quantityOf(idle, kind)
       : use.usedBy(top, kind);
   const left = new Map(
     Object.entries(limits).map(([kind, limit]) => [

@@ -1,14 +1,16 @@
 /** Facts about kept resources that both the planner and the allocator need. */
 
+import type { AgentId } from "../../protocol/ids.ts";
 import { reservedRole } from "../../resources/algebra.ts";
 import { isReservedForInstance } from "../../resources/conversion.ts";
-import { quantitiesOf } from "../../resources/quantities.ts";
-import type { Quantities } from "../../resources/resource.ts";
+import { quantitiesOf, quantityOf } from "../../resources/quantities.ts";
+import type { Quantities, Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import type { KeptRow } from "../state/kept-rows.ts";
 import type { OfferRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { runsServices } from "./framework.ts";
+import { holdsResources } from "./task.ts";
 
 /** How long after its return an agent may still have instances that were replaced elsewhere. */
 export const RETURN_MS = 60_000;
@@ -28,21 +30,27 @@ export function isOfferForSuccessors(state: MasterState, offer: OfferRow): boole
 }
 
 /**
- * The reservations that have returned with the agents of one team's rows. No quota is kept for an
- * idle one, so other services may have taken it. That excess must not cost an instance its room.
+ * The idle reservations that have returned with the agents of one team's rows. No quota was kept
+ * for them, so other services may have taken it. That excess must not cost an instance its room.
  */
-export function returnedReservationsOf(
-  { tables }: MasterState,
-  rows: readonly KeptRow[],
-): Quantities {
+export function returnedIdleOf(state: MasterState, rows: readonly KeptRow[]): Quantities {
   const team = topRole(rows[0]?.role ?? "");
   const returned = rows.flatMap(({ agentId, createdMs }) => {
-    const agent = tables.agent.get(agentId);
+    const agent = state.tables.agent.get(agentId);
     return agent?.returnedMs !== undefined && createdMs < agent.returnedMs + RETURN_MS ? agent : [];
   });
-  return quantitiesOf(
-    [...new Set(returned)]
-      .flatMap(({ total }) => total)
-      .filter((it) => isReservedForInstance(it) && topRole(reservedRole(it) ?? "") === team),
+  const ofTeam = (resources: Resources): Resources =>
+    resources.filter((it) => isReservedForInstance(it) && topRole(reservedRole(it) ?? "") === team);
+  const users = (id: AgentId) => [
+    ...state.index.tasksOfAgent(id).filter(holdsResources),
+    ...state.index.executorsOfAgent(id),
+  ];
+  const agents = [...new Set(returned)];
+  const used = quantitiesOf(
+    agents.flatMap(({ id }) => users(id).flatMap(({ resources }) => ofTeam(resources))),
+  );
+  const reserved = Object.entries(quantitiesOf(agents.flatMap(({ total }) => ofTeam(total))));
+  return Object.fromEntries(
+    reserved.map(([kind, it]) => [kind, Math.max(0, it - quantityOf(used, kind))]),
   );
 }

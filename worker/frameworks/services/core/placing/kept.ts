@@ -176,7 +176,9 @@ export function keptOf(state: State, replicas: Replicas): Kept | undefined {
   const lost = all.filter((it) => it.goal === "RUNNING" && it.lostSinceMs !== undefined);
   if (isOnlyForLost && lost.length === 0) return undefined;
   // The master spends the amount on other waiting instances' room first, so it must cover them too.
-  const withRoom = pending.filter((it) => isWaiting(it) && !isProtected(it) && !lost.includes(it));
+  const withRoom = pending.filter(
+    (it) => isWaiting(it) && it.incarnation > 0 && !isProtected(it) && !lost.includes(it),
+  );
   const wanted = spec.rimrock.everyAgent
     ? all.filter(({ goal }) => goal === "RUNNING").length
     : target.count;
