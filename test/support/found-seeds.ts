@@ -115,6 +115,10 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 331149, bug: "a set kept no quota for a lost member while two others were waiting" },
     { seed: 330227, bug: "an idle reservation returned, and took a lost instance's kept quota" },
     { seed: 333033, bug: "the judge ignored the end of a team's task on a drained machine" },
+    {
+      seed: 334932,
+      bug: "an old instance counted as having the room that its successor had taken",
+    },
     { seed: 320197, bug: "a plan counted the room of another claim's victim as free" },
     {
       seed: 289416,

@@ -51,12 +51,14 @@ export function countWithRoom(
   const { id, version, provedVersion, count, kept, rollout } = target;
   const restarting = kept ? instances.filter((it) => isWaiting(it) && it.incarnation > 0) : [];
   if (rollout?.action !== "RESTART") return launchedCount(instances) + restarting.length;
-  const counted = launchedCount(instances, lostAgentId) + restarting.length;
   const stopping = instances.filter(
     ({ goal, launch, lostSinceMs, site }) =>
       goal !== "RUNNING" && launch && lostSinceMs === undefined && site?.agentId !== lostAgentId,
   );
-  const { spec } = definitionAt(state, id, version);
+  const { spec, revision } = definitionAt(state, id, version);
+  // A successor may have taken the room of an old instance that waits to restart.
+  const oldWaiting = restarting.filter((it) => it.revision !== revision).length;
+  const counted = launchedCount(instances, lostAgentId) + restarting.length - oldWaiting;
   const { minHealthy } = rollingBounds(spec, { count, isRollBack: rollout.isRollBack });
   // Any other stopping instance has a successor already, and that one counts.
   const stoppedFirst = Math.max(rollout.stopsFirst ?? 0, count - minHealthy);
@@ -64,7 +66,7 @@ export function countWithRoom(
   const wasPool = provedVersion && definitionAt(state, id, provedVersion).spec.rimrock.pool;
   const proved = wasPool ? count : provedCountOf(state, target);
   const lacking = Math.max(0, Math.min(count, proved) - counted);
-  return counted + Math.min(stopping.length, stoppedFirst, lacking);
+  return counted + Math.min(oldWaiting + Math.min(stopping.length, stoppedFirst), lacking);
 }
 
 export function provedCountOf(state: State, { id, provedVersion }: TargetRow): number {

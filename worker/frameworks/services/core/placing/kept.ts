@@ -147,7 +147,8 @@ function keepFrom(
   dirty.add(id);
   if (target === undefined) return;
   // With earlier ends, the service may have had room for more instances than it has launched.
-  const known = countAfterReturn(turn, target, where.agentId) ?? (target.kept ?? target).hadCount;
+  const known =
+    countAfterReturn(turn, target, where.agentId) ?? target.kept?.hadCount ?? target.hadCount;
   const hadCount = state.index.everyAgent.has(id) ? undefined : known;
   const kept = { endedMs: nowMs, untilMs: nowMs + forMs, ...where, ...(hadCount && { hadCount }) };
   state.targets.put({ ...target, kept });
