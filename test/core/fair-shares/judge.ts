@@ -11,6 +11,7 @@ import type { Scenario, Size, Team } from "./scenario.ts";
 
 const SLICES = 200;
 const TRIALS = 30;
+const REPLAYED_ENDS = 2_000;
 /** No task runs in the moment between an end and the next launch, or while the master restarts. */
 const LAUNCHED = 0.995;
 const OFFER_TIMEOUT_SECONDS = 600;
@@ -37,6 +38,9 @@ export interface Verdict {
  *
  * For a team that is not below its share, the placements include those in which each team keeps to
  * its own agents. Such a placement lasts, even if it leaves one agent's CPUs without memory.
+ *
+ * A teammate's task with another dominant resource can put the role above its share for as long as
+ * it runs. The team with the smallest tasks then needs 90% of what a replay of DRF gives it.
  *
  * Room is idle while a gang collects it, half of a gang on average. All teams bear that loss.
  */
@@ -79,6 +83,7 @@ export function judge(scenario: Scenario, used: readonly number[]) {
       0.9 * share * busy,
       LAUNCHED * (share * busy - (team.members ?? 1)),
       0.9 * whole,
+      hasUnlikeTeammate(scenario, team) ? 0.9 * replay(scenario)[at] : Infinity,
     );
     const needed = isRoleFull ? 0 : Math.max(0, least);
     const sharesRole = teams.some((other) => other !== team && isRelated(other));
@@ -108,6 +113,39 @@ function isBelowShare(scenario: Scenario, used: readonly number[], at: number): 
     const ended = seconds < Infinity ? other : undefined;
     return 1.1 * shareOf(nodes[at][depth]) < shareOf(nodes[other][depth], ended);
   });
+}
+
+/** Whether its tasks are the smallest, and a teammate's have another dominant resource. */
+function hasUnlikeTeammate({ agents, teams }: Scenario, team: Team): boolean {
+  const total = sum(agents);
+  const isByCpus = ({ cpus, mem }: Team): boolean => cpus / total.cpus >= mem / total.mem;
+  return (
+    team.members === undefined &&
+    teams.every(({ cpus, mem }) => cpus >= team.cpus && mem >= team.mem) &&
+    teams.some((it) => topOf(it) === topOf(team) && isByCpus(it) !== isByCpus(team))
+  );
+}
+
+/** Each team's mean tasks on one machine that is filled again whenever a task ends. */
+function replay(scenario: Scenario): number[] {
+  const { agents, teams } = scenario;
+  const [random, total] = [prng(1), sum(agents)];
+  let [counts, taskSeconds, seconds] = [teams.map(() => 0), teams.map(() => 0), 0];
+  const running: { at: number; ends: number }[] = [];
+  for (let left = REPLAYED_ENDS; left > 0; left--) {
+    const used = useOf(teams, counts);
+    const free = { cpus: total.cpus - used.cpus, mem: total.mem - used.mem };
+    const filled = fill(scenario, [free], 1, random, undefined, counts);
+    for (const [at, { members = 1, seconds: length }] of teams.entries())
+      for (let count = counts[at]; count < filled[at]; count += members)
+        running.push({ at, ends: seconds + (length * (700 + random.below(601))) / 1_000 });
+    const { at, ends = Infinity } = running.sort((a, b) => b.ends - a.ends).pop() ?? {};
+    if (ends === Infinity) return filled;
+    taskSeconds = taskSeconds.map((it, team) => it + filled[team] * (ends - seconds));
+    counts = filled.map((it, team) => it - (team === at ? (teams[at].members ?? 1) : 0));
+    seconds = ends;
+  }
+  return taskSeconds.map((it) => it / seconds);
 }
 
 /** For each team, its ancestors in the role tree and then itself. */
@@ -152,10 +190,11 @@ function fill(
   step: number,
   random: Prng,
   placement?: "APART",
+  running: readonly number[] = [],
 ): number[] {
   const { teams, weights = {} } = scenario;
-  const total = sum(agents);
-  const counts = teams.map(() => 0);
+  const total = sum(scenario.agents);
+  const counts = teams.map((_, at) => running[at] ?? 0);
   const nodes = nodesOf(teams);
   const shareOf = (node: string): number => {
     const below = counts.map((count, at) => (nodes[at].includes(node) ? count : 0));

@@ -31,7 +31,7 @@ export function isOfferForSuccessors(state: MasterState, offer: OfferRow): boole
 
 /**
  * The idle reservations that have returned with the agents of one team's rows. No quota was kept
- * for them, so other services may have taken it. That excess must not cost an instance its room.
+ * for them, so other services may have taken it. They do not count against the rows' limit.
  */
 export function returnedIdleOf(state: MasterState, rows: readonly KeptRow[]): Quantities {
   const team = topRole(rows[0]?.role ?? "");

@@ -66,7 +66,9 @@ export function countWithRoom(
   const wasPool = provedVersion && definitionAt(state, id, provedVersion).spec.rimrock.pool;
   const proved = wasPool ? count : provedCountOf(state, target);
   const lacking = Math.max(0, Math.min(count, proved) - counted);
-  return counted + Math.min(oldWaiting + Math.min(stopping.length, stoppedFirst), lacking);
+  // What an ended instance has left may be kept for a successor that still waits.
+  const left = kept ? stoppedFirst : Math.min(stopping.length, stoppedFirst);
+  return counted + Math.min(oldWaiting + left, lacking);
 }
 
 export function provedCountOf(state: State, { id, provedVersion }: TargetRow): number {
