@@ -120,6 +120,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 334932,
       bug: "an old instance counted as having the room that its successor had taken",
     },
+    { seed: 337188, bug: "a short notice of one role hid the victims beside another claim's" },
     { seed: 320197, bug: "a plan counted the room of another claim's victim as free" },
     {
       seed: 289416,

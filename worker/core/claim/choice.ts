@@ -8,11 +8,12 @@ import { topRole } from "../../resources/roles.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import { perAgentOf } from "../facts/claim.ts";
 import { countedSizeOf, isGpu, wantsGpus } from "../facts/gpus.ts";
-import { isEndless } from "../facts/task.ts";
+import { holdsResources, isEndless } from "../facts/task.ts";
 import { spareOf } from "../preemption/budgets.ts";
 import type { Choice, Shortage } from "../preemption/victims.ts";
 import type { Bounds } from "../share/reclaim.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
+import { preemptorOf } from "../state/index.ts";
 import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
@@ -60,7 +61,40 @@ export function choose(
   turn: Turn,
   fitter: Fitter,
   entitlement: Entitlement,
-  { count, known, open = [] }: Wish,
+  wish: Wish,
+): Choice<Candidate> | undefined {
+  const soon = chooseFrom(turn, fitter, entitlement, { ...wish, fromMs: 0 });
+  const fromMs = soon && countIn(soon) > 0 ? 0 : othersFreedMs(turn, fitter, entitlement);
+  const later = fromMs > 0 ? chooseFrom(turn, fitter, entitlement, { ...wish, fromMs }) : undefined;
+  return later?.victims.length ? later : soon;
+}
+
+/**
+ * When other claims' victims end after the shortest notice, but within the longest, or else 0.
+ * Until then, those claims' holds seem to need the room of any further victim.
+ */
+function othersFreedMs({ state, nowMs }: Turn, { key }: Fitter, entitlement: Entitlement): number {
+  if (state.index.victimKeys.size === 0) return 0;
+  const notices = state.tables.role
+    .rows()
+    .flatMap(({ name, noticeMs }) =>
+      noticeMs !== undefined && entitlement.noticeOf(name) !== undefined ? nowMs + noticeMs : [],
+    );
+  const [firstMs, lastMs] = [Math.min(...notices), Math.max(...notices)];
+  if (lastMs <= firstMs) return 0;
+  return state.index
+    .victims()
+    .filter((it) => holdsResources(it) && preemptorOf(it) !== key)
+    .map(({ preemption }) => preemption?.endsMs ?? 0)
+    .reduce((ms, it) => (firstMs < it && it <= lastMs ? Math.max(ms, it) : ms), 0);
+}
+
+/** Counts the room that is free by `fromMs`, if that is later than the shortest notice. */
+function chooseFrom(
+  turn: Turn,
+  fitter: Fitter,
+  entitlement: Entitlement,
+  { count, known, open = [], fromMs }: Wish & { readonly fromMs: number },
 ): Choice<Candidate> | undefined {
   const { state, nowMs } = turn;
   const { claim, key } = fitter;
@@ -79,7 +113,7 @@ export function choose(
   for (const { role } of [...units, ...own])
     noticeMs = Math.min(noticeMs, entitlement.noticeOf(role) ?? 0);
   const executors = holds.flatMap((id) => state.index.executorsOfAgent(id));
-  const atMs = Math.max(nowMs + noticeMs, lastEndOf([...known, ...executors]));
+  const atMs = Math.max(fromMs, nowMs + noticeMs, lastEndOf([...known, ...executors]));
   const room = new Map<string, Quantities>();
   for (const id of new Set([...agentIds, ...known.map(({ agentId }) => agentId)])) {
     const agent = state.tables.agent.get(id);
