@@ -66,7 +66,10 @@ export function choose(
   const soon = chooseFrom(turn, fitter, entitlement, { ...wish, fromMs: 0 });
   const fromMs = soon && countIn(soon) > 0 ? 0 : othersFreedMs(turn, fitter, entitlement);
   const later = fromMs > 0 ? chooseFrom(turn, fitter, entitlement, { ...wish, fromMs }) : undefined;
-  return later?.victims.length ? later : soon;
+  // `unneeded` looks at the room when the last victim ends, so that must not be earlier.
+  const endsLater = ({ role }: Candidate): boolean =>
+    turn.nowMs + (entitlement.noticeOf(role) ?? 0) >= fromMs;
+  return later?.victims.some(endsLater) ? later : soon;
 }
 
 /**
@@ -75,12 +78,10 @@ export function choose(
  */
 function othersFreedMs({ state, nowMs }: Turn, { key }: Fitter, entitlement: Entitlement): number {
   if (state.index.victimKeys.size === 0) return 0;
-  const notices = state.tables.role
-    .rows()
-    .flatMap(({ name, noticeMs }) =>
-      noticeMs !== undefined && entitlement.noticeOf(name) !== undefined ? nowMs + noticeMs : [],
-    );
-  const [firstMs, lastMs] = [Math.min(...notices), Math.max(...notices)];
+  const notices = [...allocationOf(state).roleUse().byRole()].flatMap(
+    ([role]) => entitlement.noticeOf(role) ?? [],
+  );
+  const [firstMs, lastMs] = [nowMs + Math.min(...notices), nowMs + Math.max(...notices)];
   if (lastMs <= firstMs) return 0;
   return state.index
     .victims()

@@ -66,8 +66,9 @@ export function countWithRoom(
   const wasPool = provedVersion && definitionAt(state, id, provedVersion).spec.rimrock.pool;
   const proved = wasPool ? count : provedCountOf(state, target);
   const lacking = Math.max(0, Math.min(count, proved) - counted);
-  // What an ended instance has left may be kept for a successor that still waits.
-  const left = kept ? stoppedFirst : Math.min(stopping.length, stoppedFirst);
+  // If no crash explains what is kept, an ended instance has left it for a waiting successor.
+  const isKeptForSuccessor = kept !== undefined && restarting.length === 0;
+  const left = isKeptForSuccessor ? stoppedFirst : Math.min(stopping.length, stoppedFirst);
   return counted + Math.min(oldWaiting + left, lacking);
 }
 

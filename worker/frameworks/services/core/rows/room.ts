@@ -7,7 +7,7 @@ export interface Kept {
   readonly agentId: string;
   readonly role: string;
   readonly untilMs: number;
-  /** The target's `hadCount` at the first of these ends with one. No more instances get room. */
+  /** The target's first `hadCount` at one of these ends. No more instances get kept room. */
   readonly hadCount?: number;
   /** The most that the service can use. Absent until the service was looked at again. */
   readonly resources?: Readonly<Record<string, number>> | undefined;
