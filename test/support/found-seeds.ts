@@ -121,6 +121,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       bug: "an old instance counted as having the room that its successor had taken",
     },
     { seed: 337188, bug: "a short notice of one role hid the victims beside another claim's" },
+    { seed: 341099, bug: "the judge took a service for well in a cluster without machines" },
     { seed: 320197, bug: "a plan counted the room of another claim's victim as free" },
     {
       seed: 289416,

@@ -189,6 +189,8 @@ function hasRecovered(moments: Moments, now: Moment, work: Work): boolean {
   // `lacking` counts only fixed machines, and a guarantee may take all of a fleet's.
   const isOnFleetOnly = work.kind === "daemon" && now.fixed.length === 0 && now.running.length > 0;
   if (isOnFleetOnly && now.tasksOf(work).length === 0) return false;
+  // A service on every agent lacks nothing in a cluster without machines, but it is down.
+  if (work.kind === "daemon" && now.machines.length === 0) return false;
   // An instance gets no requests during its notice.
   const hasNotice = (it: Placed) =>
     it.state === "killed" && it.end <= now.at + now.notice(work) + 1;
