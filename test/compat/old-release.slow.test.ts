@@ -27,7 +27,7 @@ import { unpackArchive, unpackBundle } from "./release-files.ts";
 
 afterEach(endEverything);
 
-const RELEASES = sample(2, ["570e928", "ab29c742", "88ec2754", "4753b7ef", "e7e98ed1"]);
+const RELEASES = sample(2, ["570e928", "ab29c742", "88ec2754", "4753b7ef", "e7e98ed1", "bbeb228f"]);
 
 async function exitOf(master: string, ...command: readonly string[]): Promise<unknown> {
   return await rimrock(["run", "--master", master, ...command]).ended;

@@ -27,6 +27,7 @@ const BUNDLES = {
   "88ec2754": "88ec2754-worker.mjs",
   "4753b7ef": "4753b7ef-worker.mjs",
   e7e98ed1: "e7e98ed1-worker.mjs",
+  bbeb228f: "bbeb228f-worker.mjs",
 };
 
 async function current(): Promise<string> {

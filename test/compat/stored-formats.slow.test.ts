@@ -49,6 +49,14 @@ async function read(path: string) {
   return JSON.parse(await (await fetch(`${url}${path}`)).text());
 }
 
+async function post(path: string, body: object) {
+  const headers = { "Content-Type": "application/json" };
+  const answer = await fetch(url + path, { method: "POST", headers, body: JSON.stringify(body) });
+  const text = await answer.text();
+  expect(answer.ok, text).toBe(true);
+  return JSON.parse(text);
+}
+
 async function expectOldAnswers(folder: string, except: readonly string[] = []): Promise<void> {
   const answers: Record<string, object> = JSON.parse(
     readFileSync(join(folder, "answers.json"), "utf8"),
@@ -63,7 +71,7 @@ async function expectOldAnswers(folder: string, except: readonly string[] = []):
   }
 }
 
-test.each([2, 3, 4, 5, 7, 8, 11, 12, 13, 14])(
+test.each([2, 3, 4, 5, 7, 8, 11, 12, 13, 14, 15])(
   "a cluster of format %i answers as its own release did",
   async (format) => {
     const folder = unpackArchive(`format-${format}`);
@@ -72,7 +80,29 @@ test.each([2, 3, 4, 5, 7, 8, 11, 12, 13, 14])(
   },
 );
 
-test("the previous release refuses a cluster that today's has started, and harms nothing", async () => {
+test("0.3.0 opens a cluster that today's release has changed, and can be upgraded again", async () => {
+  const folder = unpackArchive("format-15");
+  const service = { id: "later", cmd: "sleep 1000", instances: 0 };
+  await start(folder);
+  await post("/services", service);
+  await post("/jobs", { name: "later", cmd: "true" });
+  const { id } = await post("/runs", { command: "true", cpus: 1, mem: 32, hold: true });
+  const expectAll = async (env: object): Promise<void> => {
+    expect(await read("/services/definition?id=later")).toMatchObject({ cmd: service.cmd, env });
+    expect(await read("/jobs/job?name=later")).toMatchObject({ name: "later" });
+    expect(await read(`/runs/${id}`)).toMatchObject({ id });
+    await expectOldAnswers(folder, ["/audit", "/runs", "/services/deployments"]);
+  };
+
+  await start(folder, unpackBundle("bbeb228f", "worker"));
+  await expectAll({});
+  await post("/services", { ...service, env: { VERSION: "2" } });
+
+  await start(folder);
+  await expectAll({ VERSION: "2" });
+});
+
+test("0.2.0 refuses a cluster that today's has started, and harms nothing", async () => {
   const folder = unpackArchive("format-14");
   await start(folder);
   await expectOldAnswers(folder);

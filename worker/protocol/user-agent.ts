@@ -2,7 +2,7 @@
  * Rimrock's own version, which is unrelated to that of the Mesos API. A test compares it with that
  * of package.json, which the SDK's type declarations cannot import.
  */
-export const VERSION = "0.3.0";
+export const VERSION = "0.4.0";
 
 /**
  * The `User-Agent` of Rimrock's clients. Cloudflare's Browser Integrity Check rejects the defaults

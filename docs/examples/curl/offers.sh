@@ -2,7 +2,7 @@
 # Arguments are passed on to curl.
 set -e
 master=${RIMROCK_MASTER:-http://127.0.0.1:5050}
-set -- --user-agent rimrock/0.3.0 "$@"
+set -- --user-agent rimrock/0.4.0 "$@"
 
 # The operator API: list the agents.
 curl -fsS "$@" "$master/api/v1" -H 'Content-Type: application/json' -d '{"type": "GET_AGENTS"}'

@@ -22,8 +22,8 @@ export interface App extends TaskFields {
   readonly instances: number;
   /**
    * The role whose share and quota the service uses. Default: the current one. For a new service,
-   * the one in `acceptedResourceRoles`, otherwise `*`, or `marathon` for a set or with a persistent
-   * volume.
+   * the one in `acceptedResourceRoles`, otherwise `*`, or `marathon` for a set, with a persistent
+   * or shared volume, or on the private network.
    */
   readonly role: string;
   /**

@@ -18,7 +18,7 @@ from ._error import InterceptedError, RimrockError, response_error
 from ._proxy import choose_proxy
 
 # Cloudflare rejects some libraries' default.
-_USER_AGENT = "rimrock/0.3.0"
+_USER_AGENT = "rimrock/0.4.0"
 _REDIRECTS_MAX = 5
 _CALL_SECONDS = 15
 _SUBSCRIBE_SECONDS = 30

@@ -69,7 +69,7 @@ class Request {
     set(CURLOPT_URL, url.c_str());
     set(CURLOPT_PROXY, proxy.c_str());
     set(CURLOPT_NOPROXY, "");
-    set(CURLOPT_USERAGENT, "rimrock/0.3.0");
+    set(CURLOPT_USERAGENT, "rimrock/0.4.0");
     set(CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1});
     set(CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
     set(CURLOPT_HTTPHEADER, lines_.get());
