@@ -39,6 +39,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       bug: "the judge compared a team with a task that the other had not yet got back",
     },
     { seed: 42583, bug: "the judge expected more beside a teammate's memory than DRF gives" },
+    { seed: 43487, bug: "the judge's replay gave the share of a gang to smaller tasks" },
     { seed: 41042, bug: "each gang of a queue passed a teammate that had no tasks" },
     { seed: 39501, bug: "a teammate kept winning what a large task collected from another team" },
     { seed: 39947, bug: "each run of a series that caught up held beside its predecessor" },

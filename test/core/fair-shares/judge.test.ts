@@ -56,3 +56,12 @@ test("a team may lose one task to an array that waits for `parallel`", () => {
   const endless = { ...scenario, teams: teams.with(3, { ...teams[3], kind: "service" }) };
   expect(judge(endless, [1, 1, 2, 1]).verdicts[2].whole).toBe(2);
 });
+
+test("small tasks beside a teammate's memory need no room that a gang of another role is due", () => {
+  const gangs = team("c", { kind: "gangs", members: 4, seconds: 90 });
+  const large = team("a", { mem: 16, seconds: 180 });
+  const teams = [team("a", { mem: 0.5, seconds: 30 }), large, team("b", { seconds: 90 }), gangs];
+  const scenario = { agents: [{ cpus: 32, mem: 96 }], teams, weights: { a: 2, b: 2, c: 3 } };
+  expect(fairness(scenario, [3.4, 1.8, 10.8, 15.6])).toEqual([true, true, true, true]);
+  expect(fairness(scenario, [1, 2, 12, 16])[0]).toBe(false);
+});

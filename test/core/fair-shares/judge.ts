@@ -126,7 +126,10 @@ function hasUnlikeTeammate({ agents, teams }: Scenario, team: Team): boolean {
   );
 }
 
-/** Each team's mean tasks on one machine that is filled again whenever a task ends. */
+/**
+ * Each team's mean tasks on one machine that is filled again whenever a task ends. Room is held for
+ * a gang whose turn it is, or the gang could never grow, and the others would keep its share.
+ */
 function replay(scenario: Scenario): number[] {
   const { agents, teams } = scenario;
   const [random, total] = [prng(1), sum(agents)];
@@ -135,7 +138,7 @@ function replay(scenario: Scenario): number[] {
   for (let left = REPLAYED_ENDS; left > 0; left--) {
     const used = useOf(teams, counts);
     const free = { cpus: total.cpus - used.cpus, mem: total.mem - used.mem };
-    const filled = fill(scenario, [free], 1, random, undefined, counts);
+    const filled = fill(scenario, [free], 1, random, "HOLDING", counts);
     for (const [at, { members = 1, seconds: length }] of teams.entries())
       for (let count = counts[at]; count < filled[at]; count += members)
         running.push({ at, ends: seconds + (length * (700 + random.below(601))) / 1_000 });
@@ -189,7 +192,7 @@ function fill(
   agents: readonly Size[],
   step: number,
   random: Prng,
-  placement?: "APART",
+  placement?: "APART" | "HOLDING",
   running: readonly number[] = [],
 ): number[] {
   const { teams, weights = {} } = scenario;
@@ -232,6 +235,7 @@ function fill(
       // Packed, spread or anywhere.
       return byCpus[[0, byCpus.length - 1, random.below(byCpus.length)][order]];
     });
+    if (left === undefined && placement === "HOLDING" && members > 1) break;
     if (left === undefined || counts[at] + members * step > demand + 1e-6) wanting.delete(at);
     else [free, counts[at]] = [left, counts[at] + members * step];
   }
