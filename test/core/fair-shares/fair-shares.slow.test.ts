@@ -105,11 +105,11 @@ test.each(seeds(10))("the story of seed %i keeps the rules of sharing", (seed) =
   expectToPass(generateStory(seed)),
 );
 
-// In the first four, a person stayed below an equal part. In the others, preemption took several
+// In the first five, a person stayed below an equal part. In the others, preemption took several
 // notices, or too many or too few victims, or their room went to another claim.
 test.each([
-  80, 200, 270, 22070, 52, 82, 146, 169, 189, 26, 102, 172, 3139, 3162, 4127, 5282, 5366, 5582,
-  8177, 9107, 9197, 10072, 10367, 10852, 20252, 30650, 758869792,
+  80, 200, 270, 22070, 151900760, 52, 82, 146, 169, 189, 26, 102, 172, 3139, 3162, 4127, 5282, 5366,
+  5582, 8177, 9107, 9197, 10072, 10367, 10852, 20252, 30650, 758869792,
 ])("the story of seed %i keeps them too", (seed) => expectToPass(generateStory(seed)));
 
 test.each(openSeeds())("the cluster or story of open seed $seed still fails", async (open) => {

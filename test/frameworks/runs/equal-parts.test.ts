@@ -68,6 +68,19 @@ test("room that was held for a person goes to the colleague who has fallen behin
   expect(await people()).toEqual({ ann: 4, bo: 6 });
 });
 
+test("a team that catches up does not split the room of a person whose turn has come", async () => {
+  const { cluster, submit, people } = await startLab(40);
+  await submit("zoe", "forever", { role: "other", cpus: 26 });
+  for (const seconds of ["60", "forever"]) await submit("ann", seconds, { cpus: 4 });
+  await cluster.advance("2s");
+  await submit("bo", "forever", QUEUE);
+  await submit("zoe", "forever", { role: "other", cpus: 26 });
+  await cluster.advance("2s");
+  await submit("ann", "forever", { ...QUEUE, cpus: 4 });
+  await cluster.advance("80s");
+  expect(await people()).toEqual({ ann: 8, bo: 6, zoe: 26 });
+});
+
 test("people share one large offer", async () => {
   const { cluster, runs, submit } = await startLab(24);
   await submit("ann", "30", { cpus: 24 });

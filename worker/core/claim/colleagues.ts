@@ -107,18 +107,32 @@ export class Colleagues {
  * not hold the rest, because the colleague's turn may have come, with a task that needs both parts.
  */
 export function wouldSplitRoom(state: MasterState, claim: ClaimRow, agent: AgentRow): boolean {
-  const { index } = state;
   const isDelivery = ({ frameworkId, delivery }: OfferRow): boolean =>
     frameworkId === claim.frameworkId && delivery?.claimId === claim.id;
-  const isLargerColleague = (it: ClaimRow): boolean =>
+  return (
+    state.index.offersOfAgent(agent.id).some(isDelivery) &&
+    largerColleagues(state, claim).some((it) => it.capacityOf(agent) > 0)
+  );
+}
+
+/** The claims of the role's other people that need more of some resource. */
+export function largerColleagues(state: MasterState, claim: ClaimRow): readonly Fitter[] {
+  const isLarger = (it: ClaimRow): boolean =>
     it.role === claim.role &&
     personOf(it) !== personOf(claim) &&
-    !containsQuantities(claim.resources, it.resources) &&
-    new Fitter(state, it).capacityOf(agent) > 0;
-  return (
-    index.offersOfAgent(agent.id).some(isDelivery) &&
-    index.claimsOfFramework(claim.frameworkId).some(isLargerColleague)
-  );
+    !containsQuantities(claim.resources, it.resources);
+  const larger = state.index.claimsOfFramework(claim.frameworkId).filter(isLarger);
+  return larger.map((it) => new Fitter(state, it));
+}
+
+/**
+ * Whether the claim's room goes to a colleague if it is that colleague's turn. A gang keeps its
+ * room in any case, and victims were stopped for their claim alone.
+ */
+export function goesByTurns({ index, tables }: MasterState, claim: ClaimRow): boolean {
+  const { principal } = tables.framework.get(claim.frameworkId) ?? {};
+  if (claim.together || builtInOfPrincipal(principal) !== "runs") return false;
+  return !index.hasVictims(keyOf.claim(claim));
 }
 
 /** Call it when a task begins to hold resources. */

@@ -27,6 +27,7 @@ import type { AgentRow, Client, OfferRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, clientKey } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
+import { goesByTurns, largerColleagues } from "./colleagues.ts";
 import { partFor } from "./contest-part.ts";
 import { gpuClaimants, isGpuFirst } from "./gpus.ts";
 import { Fitter, holdsInOrder } from "./openings.ts";
@@ -297,7 +298,8 @@ function wouldBePreempted(
 
 /**
  * The client's own hold for a person who is catching up, if `room` would complete it. Without that
- * hold's part, the offer would fit only the colleagues' smaller tasks.
+ * hold's part, the offer would fit only the colleagues' smaller tasks. The same applies to a hold
+ * that is complete, if a colleague's larger task needs both it and `room`.
  */
 function completedBy(
   state: MasterState,
@@ -308,9 +310,13 @@ function completedBy(
   const completed = state.index.holdsOfAgent(agentId).filter((hold) => {
     const key = claimKey(hold.frameworkId, hold.claimId);
     const claim = clientKey(hold) === clientKey(client) ? state.tables.claim.get(key) : undefined;
-    if (!claim || claim.together || !state.tables.plan.get(key)?.catchUp?.leader) return false;
-    const fitter = new Fitter(state, claim);
-    return fitter.instancesHeld(hold) === 0 && fitter.instancesIn(add(hold.resources, room)) > 0;
+    if (!claim || claim.together) return false;
+    const [fitter, both] = [new Fitter(state, claim), add(hold.resources, room)];
+    if (fitter.instancesHeld(hold) === 0)
+      return Boolean(state.tables.plan.get(key)?.catchUp?.leader) && fitter.instancesIn(both) > 0;
+    const needsBoth = (it: Fitter): boolean =>
+      it.instancesIn(room) === 0 && it.instancesIn(both) > 0;
+    return goesByTurns(state, claim) && largerColleagues(state, claim).some(needsBoth);
   });
   return completed.slice(0, 1);
 }
