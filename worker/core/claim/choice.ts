@@ -66,7 +66,7 @@ export function choose(
   const soon = chooseFrom(turn, fitter, entitlement, { ...wish, fromMs: 0 });
   const fromMs = soon && countIn(soon) > 0 ? 0 : othersFreedMs(turn, fitter, entitlement);
   const later = fromMs > 0 ? chooseFrom(turn, fitter, entitlement, { ...wish, fromMs }) : undefined;
-  // `unneeded` looks at the room when the last victim ends, so that must not be earlier.
+  // `unneeded` judges the room at the last victim's end, so one victim must last until `fromMs`.
   const endsLater = ({ role }: Candidate): boolean =>
     turn.nowMs + (entitlement.noticeOf(role) ?? 0) >= fromMs;
   return later?.victims.some(endsLater) ? later : soon;

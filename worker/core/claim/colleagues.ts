@@ -12,7 +12,7 @@ import {
 } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { groupBy, groupsOf } from "../../std/groups.ts";
-import { hasBegun, personOf, unitOf } from "../facts/claim.ts";
+import { hasBegun, isOwed, personOf, unitOf } from "../facts/claim.ts";
 import { wantsGpus } from "../facts/gpus.ts";
 import { dominantShare } from "../facts/role.ts";
 import { type Holder, holdsResources } from "../facts/task.ts";
@@ -111,28 +111,37 @@ export function wouldSplitRoom(state: MasterState, claim: ClaimRow, agent: Agent
     frameworkId === claim.frameworkId && delivery?.claimId === claim.id;
   return (
     state.index.offersOfAgent(agent.id).some(isDelivery) &&
-    largerColleagues(state, claim).some((it) => it.capacityOf(agent) > 0)
+    largerColleagues(state, claim, agent).length > 0
   );
 }
 
-/** The claims of the role's other people that need more of some resource. */
-export function largerColleagues(state: MasterState, claim: ClaimRow): readonly Fitter[] {
+/** The claims of the role's other people that need more of a resource, and can use the agent. */
+export function largerColleagues(
+  state: MasterState,
+  claim: ClaimRow,
+  agent: AgentRow,
+): readonly Fitter[] {
   const isLarger = (it: ClaimRow): boolean =>
     it.role === claim.role &&
     personOf(it) !== personOf(claim) &&
     !containsQuantities(claim.resources, it.resources);
-  const larger = state.index.claimsOfFramework(claim.frameworkId).filter(isLarger);
-  return larger.map((it) => new Fitter(state, it));
+  return state.index
+    .claimsOfFramework(claim.frameworkId)
+    .filter(isLarger)
+    .map((it) => new Fitter(state, it))
+    .filter((it) => it.accepts(agent) && it.capacityOf(agent) > 0);
 }
 
 /**
- * Whether the claim's room goes to a colleague if it is that colleague's turn. A gang keeps its
- * room in any case, and victims were stopped for their claim alone.
+ * Whether the claim's room may be offered without naming the claim, so that the runs framework
+ * gives it to the person whose turn it is. Gangs and GPU work keep their room, and victims were
+ * stopped for their claim alone.
  */
-export function goesByTurns({ index, tables }: MasterState, claim: ClaimRow): boolean {
-  const { principal } = tables.framework.get(claim.frameworkId) ?? {};
-  if (claim.together || builtInOfPrincipal(principal) !== "runs") return false;
-  return !index.hasVictims(keyOf.claim(claim));
+export function goesByTurns(state: MasterState, claim: ClaimRow): boolean {
+  const { principal } = state.tables.framework.get(claim.frameworkId) ?? {};
+  if (claim.together || wantsGpus(claim) || builtInOfPrincipal(principal) !== "runs") return false;
+  const key = keyOf.claim(claim);
+  return !state.index.hasVictims(key) && !isOwed(state, key);
 }
 
 /** Call it when a task begins to hold resources. */

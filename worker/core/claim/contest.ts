@@ -233,8 +233,7 @@ function askNext(
     const framework = tables.framework.get(client.frameworkId);
     if (framework?.connection.state !== "CONNECTED" || isUnresponsive(turn, client)) continue;
     const free = notShared(state.allocation.free(agent) ?? []);
-    if (holds.length > 0)
-      holds.push(...completedBy(state, client, agent.id, add(sumOf(holds), free)));
+    if (holds.length > 0) holds.push(...completedBy(state, client, agent, add(sumOf(holds), free)));
     const held = sumOf(holds);
     const room = add(held, free);
     if (isEmpty(likelyUse(agent, room))) continue;
@@ -298,27 +297,37 @@ function wouldBePreempted(
 
 /**
  * The client's own hold for a person who is catching up, if `room` would complete it. Without that
- * hold's part, the offer would fit only the colleagues' smaller tasks. The same applies to a hold
- * that is complete, if a colleague's larger task needs both it and `room`.
+ * hold's part, the offer would fit only the colleagues' smaller tasks. Otherwise, its hold with
+ * enough for an instance, if a colleague's larger task needs both that hold and `room`.
  */
 function completedBy(
   state: MasterState,
   client: Client,
-  agentId: AgentId,
+  agent: AgentRow,
   room: Resources,
 ): readonly HoldRow[] {
-  const completed = state.index.holdsOfAgent(agentId).filter((hold) => {
+  const { index, tables } = state;
+  const own = index.holdsOfAgent(agent.id).flatMap((hold) => {
     const key = claimKey(hold.frameworkId, hold.claimId);
-    const claim = clientKey(hold) === clientKey(client) ? state.tables.claim.get(key) : undefined;
-    if (!claim || claim.together) return false;
-    const [fitter, both] = [new Fitter(state, claim), add(hold.resources, room)];
-    if (fitter.instancesHeld(hold) === 0)
-      return Boolean(state.tables.plan.get(key)?.catchUp?.leader) && fitter.instancesIn(both) > 0;
-    const needsBoth = (it: Fitter): boolean =>
-      it.instancesIn(room) === 0 && it.instancesIn(both) > 0;
-    return goesByTurns(state, claim) && largerColleagues(state, claim).some(needsBoth);
+    const claim = clientKey(hold) === clientKey(client) ? tables.claim.get(key) : undefined;
+    if (!claim || claim.together) return [];
+    const fitter = new Fitter(state, claim);
+    return { hold, fitter, held: fitter.instancesHeld(hold), both: add(hold.resources, room) };
   });
-  return completed.slice(0, 1);
+  const found =
+    own.find(
+      ({ fitter, held, both }) =>
+        held === 0 && tables.plan.get(fitter.key)?.catchUp?.leader && fitter.instancesIn(both) > 0,
+    ) ??
+    own.find(
+      ({ fitter: { claim }, held, both }) =>
+        held > 0 &&
+        goesByTurns(state, claim) &&
+        largerColleagues(state, claim, agent).some(
+          (it) => it.instancesIn(room) === 0 && it.instancesIn(both) > 0,
+        ),
+    );
+  return found ? [found.hold] : [];
 }
 
 function sumOf(holds: readonly HoldRow[]): Resources {

@@ -125,6 +125,7 @@ function grow(
   if (isEmpty(lacking)) return;
   const key = claimKey(hold.frameworkId, hold.claimId);
   const claim = defined(state.tables.claim.get(key), "a hold has its claim");
+  // A colleague whose turn has come may need this room together with the delivery.
   if (wouldSplitRoom(state, claim, agent) && goesByTurns(state, claim)) return;
   // What such a claim gives up would only be set aside for it again, so neither would start.
   const spares = (other: string): boolean =>
