@@ -4,6 +4,7 @@
  */
 
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
+import { add } from "../../resources/algebra.ts";
 import {
   addQuantities,
   containsQuantities,
@@ -16,6 +17,7 @@ import { hasBegun, isOwed, personOf, unitOf } from "../facts/claim.ts";
 import { wantsGpus } from "../facts/gpus.ts";
 import { dominantShare } from "../facts/role.ts";
 import { type Holder, holdsResources } from "../facts/task.ts";
+import { isOrdinary } from "../offer/offer.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { AgentRow, OfferRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -113,6 +115,21 @@ export function wouldSplitRoom(state: MasterState, claim: ClaimRow, agent: Agent
     state.index.offersOfAgent(agent.id).some(isDelivery) &&
     largerColleagues(state, claim, agent).length > 0
   );
+}
+
+/** Whether the claim must not look for more room yet, because it could split some agent's room. */
+export function awaitsTurn(state: MasterState, claim: ClaimRow): boolean {
+  const { allocation, index, tables } = state;
+  if (!tables.plan.get(keyOf.claim(claim))?.offered || !goesByTurns(state, claim)) return false;
+  return index.offersOfFramework(claim.frameworkId).some(({ agentId, delivery }) => {
+    const agent = delivery?.claimId === claim.id ? tables.agent.get(agentId) : undefined;
+    if (agent === undefined) return false;
+    const rest = index
+      .offersOfAgent(agentId)
+      .filter(isOrdinary)
+      .reduce((sum, { resources }) => add(sum, resources), allocation.free(agent) ?? []);
+    return new Fitter(state, claim).instancesIn(rest) > 0 && wouldSplitRoom(state, claim, agent);
+  });
 }
 
 /** The claims of the role's other people that need more of a resource, and can use the agent. */

@@ -18,7 +18,6 @@ import type { Turn } from "../state/turn.ts";
 import { waitsForLimit } from "./at-limit.ts";
 import { rescindLateBackfill } from "./backfill.ts";
 import { NEVER, UNKNOWN } from "./blockers.ts";
-import { goesByTurns, wouldSplitRoom } from "./colleagues.ts";
 import { openContest, sparesOffer } from "./contest.ts";
 import { takeEarlyRoom } from "./early-room.ts";
 import { inProportion } from "./gpus.ts";
@@ -125,8 +124,6 @@ function grow(
   if (isEmpty(lacking)) return;
   const key = claimKey(hold.frameworkId, hold.claimId);
   const claim = defined(state.tables.claim.get(key), "a hold has its claim");
-  // A colleague whose turn has come may need this room together with the delivery.
-  if (wouldSplitRoom(state, claim, agent) && goesByTurns(state, claim)) return;
   // What such a claim gives up would only be set aside for it again, so neither would start.
   const spares = (other: string): boolean =>
     state.tables.plan.get(other)?.setAside !== undefined && leavesSetAside(state, claim, other);

@@ -7,6 +7,7 @@ import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";
 import { goesOnCatchingUp, hasSomeRoom } from "./catch-up.ts";
+import { awaitsTurn } from "./colleagues.ts";
 import { inFillOrder } from "./fill-order.ts";
 import { domainOf, fitsOneRegion, isLocal, select, shortlist, spans } from "./locality.ts";
 import { countOf, Fitter } from "./openings.ts";
@@ -87,7 +88,8 @@ export function nextToScan(state: MasterState): ClaimRow | undefined {
   for (const [key, claim] of contendersOf(state)) {
     if (starts.has(key) && stalled.has(key)) return claim;
     if (tried.has(key) || (starts.has(key) && !takesFewer(state, claim))) continue;
-    if (neededBy(state, claim) > instancesOf(state.index.holdsOfClaim(key))) return claim;
+    const lacksHolds = neededBy(state, claim) > instancesOf(state.index.holdsOfClaim(key));
+    if (lacksHolds && !awaitsTurn(state, claim)) return claim;
   }
   return undefined;
 }
