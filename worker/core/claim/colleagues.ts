@@ -117,7 +117,10 @@ export function wouldSplitRoom(state: MasterState, claim: ClaimRow, agent: Agent
   );
 }
 
-/** Whether the claim must not look for more room yet, because it could split some agent's room. */
+/**
+ * Whether the claim's search waits for the response to a delivery. Until then, the claim could hold
+ * the rest of that agent's room, which a colleague's larger task may need.
+ */
 export function awaitsTurn(state: MasterState, claim: ClaimRow): boolean {
   const { allocation, index, tables } = state;
   if (!tables.plan.get(keyOf.claim(claim))?.offered || !goesByTurns(state, claim)) return false;
@@ -151,8 +154,8 @@ export function largerColleagues(
 
 /**
  * Whether the claim's room may be offered without naming the claim, so that the runs framework
- * gives it to the person whose turn it is. Gangs and GPU work keep their room, and victims were
- * stopped for their claim alone.
+ * gives it to the person whose turn it is. Gangs and GPU work keep their room. So does a claim that
+ * preempts or has just preempted, because its victims are stopped for it alone.
  */
 export function goesByTurns(state: MasterState, claim: ClaimRow): boolean {
   const { principal } = state.tables.framework.get(claim.frameworkId) ?? {};

@@ -296,9 +296,11 @@ function wouldBePreempted(
 }
 
 /**
- * The client's own hold for a person who is catching up, if `room` would complete it. Without that
- * hold's part, the offer would fit only the colleagues' smaller tasks. Otherwise, its hold with
- * enough for an instance, if a colleague's larger task needs both that hold and `room`.
+ * One of the client's own holds that is offered with `room`, because the offer would otherwise fit
+ * only the smaller tasks of the team. It is the first of these:
+ *
+ * 1. The hold of a person who is catching up, if `room` would complete it.
+ * 2. A hold with enough for an instance, if a colleague's larger task fits `room` only with it.
  */
 function completedBy(
   state: MasterState,
