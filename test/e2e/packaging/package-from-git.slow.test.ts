@@ -8,6 +8,9 @@ import { repository, serve, useRegistry } from "./package-steps.ts";
 afterEach(endEverything);
 useRegistry();
 
+// As in the README: npm 12 refuses git URLs without this flag.
+const ALLOW_GIT = "--allow-git=root";
+
 // npm versions prepare a git dependency differently. Any version but the machine's has to be
 // installed first, which is slow.
 test.each(process.env.RIMROCK_EVERY_NPM === "1" ? ["npm", "npm@10", "npm@11"] : ["npm"])(
@@ -15,7 +18,7 @@ test.each(process.env.RIMROCK_EVERY_NPM === "1" ? ["npm", "npm@10", "npm@11"] : 
   async (npm) => {
     const folder = newFolder();
     writeFileSync(join(folder, "package.json"), "{}");
-    const args = ["install", `git+file://${repository()}`];
+    const args = ["install", ALLOW_GIT, `git+file://${repository()}`];
     await succeed(
       npm === "npm"
         ? startProcess(npm, args, { cwd: folder })
@@ -36,14 +39,14 @@ test("installed globally from a git URL: upgrade, start, run and uninstall", asy
   const source = repository();
   const modules = join(prefix, "lib/node_modules");
   const rimrock = join(prefix, "bin/rimrock");
-  await npmGlobal(prefix, "install", `git+file://${source}`);
+  await npmGlobal(prefix, "install", ALLOW_GIT, `git+file://${source}`);
   await serve([rimrock], newFolder());
 
   writeFileSync(join(source, "docs/new.md"), "");
   const git = (...args) => execFileSync("git", args, { cwd: source });
   git("add", "--all");
   git("-c", "user.name=test", "-c", "user.email=test@localhost", "commit", "--message", "Newer");
-  await npmGlobal(prefix, "install", `git+file://${source}`);
+  await npmGlobal(prefix, "install", ALLOW_GIT, `git+file://${source}`);
   expect(existsSync(join(modules, "rimrock/docs/new.md"))).toBe(true);
   expect(existsSync(join(modules, "rimrock/node_modules/typescript"))).toBe(false);
   await serve([rimrock], newFolder());
