@@ -75,6 +75,8 @@ export const workerSettings = {
 const HOST = "127.0.0.1";
 /** Names the folder of the state: never change it. */
 const WORKER_NAME = "rimrock";
+/** The limit of the old space leaves out the young generation, which would grow to 48 MB or more. */
+const STRICT_V8_FLAGS = [`--max-old-space-size=${STRICT_HEAP_MB}`, "--max-semi-space-size=8"];
 
 /** Resolves when workerd listens; rejects when its first start fails. */
 export async function startControlPlane(options: ControlPlaneOptions): Promise<ControlPlane> {
@@ -125,7 +127,7 @@ class MiniflareControlPlane implements ControlPlane {
     process.env.MINIFLARE_WORKERD_PATH = this.#wrapper;
     subscribe("child_process", this.#watch);
     if (options.strictScript !== undefined)
-      this.#liftHeapLimit = passV8Flags(module, [`--max-old-space-size=${STRICT_HEAP_MB}`]);
+      this.#liftHeapLimit = passV8Flags(module, STRICT_V8_FLAGS);
   }
 
   identity(): ProcessIdentity | undefined {
