@@ -27,9 +27,12 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, () => {
   };
   const secrets = Object.fromEntries(Object.keys(KEYS).map((name) => [name, `backup:${name}`]));
   const setKeys = (more = {}) =>
-    bed.operator.secrets.set("backup", {
-      value: Buffer.from(JSON.stringify({ ...KEYS, ...more })),
-    });
+    bed.operator.secrets.set(
+      "backup",
+      { value: Buffer.from(JSON.stringify({ ...KEYS, ...more })) },
+      // The secret holds the backups' password, which is not replaced otherwise.
+      { force: true },
+    );
   const cli = (line) => bed.sh(`rimrock ${line} 2>&1`);
   const fails = (line, pattern) => expect(cli(line)).rejects.toThrow(pattern);
   const sql = ({ address }, text) => bed.sh(`psql -h ${address} -U postgres -Atc "${text}"`);
