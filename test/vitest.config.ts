@@ -9,6 +9,7 @@ import "./support/load-typescript.mjs";
 import { longestFirst } from "./ci/durations.ts";
 import { EMULATED } from "./ci/emulated.ts";
 import { resultsReporter } from "./ci/results.ts";
+import { scriptsAsText } from "./support/scripts-as-text.ts";
 import { inWorkerd } from "./worker/project.ts";
 
 // wrangler.toml names this folder, and refuses to do without it; the tests need nothing inside.
@@ -54,12 +55,6 @@ const realPrograms = {
     // Agents look for a daemon by themselves. They must find only one that a test has started.
     RIMROCK_AGENT_DOCKER_SOCKET: fileURLToPath(new URL("../dist/no-docker.sock", import.meta.url)),
   },
-};
-
-const scriptsAsText = {
-  name: "scripts-as-text",
-  transform: (text: string, path: string) =>
-    /\.(sh|pl)$/.test(path) ? `export default ${JSON.stringify(text)};` : undefined,
 };
 
 const slow = ["test/**/*.slow.test.ts"];

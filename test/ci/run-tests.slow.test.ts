@@ -10,8 +10,9 @@ afterEach(endEverything);
 const VITEST = join(ROOT, "node_modules/.bin/vitest");
 const CONFIG = `
   import { resultsReporter } from ${JSON.stringify(join(ROOT, "test/ci/results.ts"))};
+  import { scriptsAsText } from ${JSON.stringify(join(ROOT, "test/support/scripts-as-text.ts"))};
   const setupFiles = [${JSON.stringify(join(ROOT, "test/ci/observe-file.ts"))}];
-  const project = (name) => ({ test: { name, globals: true, setupFiles, include: [name + "/*.test.js"] } });
+  const project = (name) => ({ plugins: [scriptsAsText], test: { name, globals: true, setupFiles, include: [name + "/*.test.js"] } });
   const reporters = [resultsReporter(process.env.RIMROCK_RESULTS)];
   export default { test: { reporters, projects: ["fast", "e2e"].map(project) } };`;
 const PRELUDE = `
