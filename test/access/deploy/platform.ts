@@ -14,6 +14,8 @@ export const API_TOKEN = "token-of-the-stand-in";
 const WORKERS = "/accounts/account-1/workers";
 /** For errors whose real code is unknown here. */
 const SOME_CODE = 1;
+/** A Worker's immutable ID, which the older routes call its tag. */
+const WORKER_ID = "tag";
 
 /** The part of an upload that is not code. */
 export interface Metadata {
@@ -184,7 +186,7 @@ export class Platform {
       const worker = this.workers.get(name);
       const last_deployed_from = worker?.isFromDashboard ? "dash" : "wrangler";
       const script = {
-        tag: "tag",
+        tag: WORKER_ID,
         tags: [],
         last_deployed_from,
         migration_tag: worker?.migrationTag,
@@ -216,7 +218,7 @@ export class Platform {
         );
         const subdomain = { ...worker?.subdomain, url };
         const references = { domains, workers: worker?.callers ?? [] };
-        return worker ? success({ subdomain, references }) : missing();
+        return worker ? success({ id: WORKER_ID, subdomain, references }) : missing();
       })
       .get("/services/:name", ({ req }) => {
         const name = req.param("name");
