@@ -255,8 +255,16 @@ describe("bodies that are too large", () => {
   ): Promise<void> {
     const piece = pieceOf("x".repeat(0x10000));
     for (let sent = 0; sent < 100 * 1024 * 1024; sent += 0x10000) {
-      if (!socket.write(piece)) await new Promise((resolve) => socket.once("drain", resolve));
+      if (!socket.write(piece)) await drained(socket, sent);
     }
+  }
+
+  function drained(socket, sent) {
+    return new Promise((resolve, reject) => {
+      const fail = () => reject(new ConnectionEnded(`closed after ${sent} bytes`));
+      if (socket.destroyed) fail();
+      socket.once("close", fail).once("drain", () => resolve(socket.off("close", fail)));
+    });
   }
 
   test("a client that goes on sending after its 413 is cut off", async () => {
