@@ -15,7 +15,13 @@ export const REQUEST_SCENARIOS = {
   "service.requests_partial": requests("REQUESTS_FAIL", { type: "PART" }),
   "service.url": requests("REQUESTS_FAIL", { type: "URL", path: "/old" }),
   "service.port": {
-    apps: [web({ instances: 1, rimrock: { publish: [{ port: 80, containerPort: 8000 }] } })],
+    apps: [
+      web({
+        instances: 1,
+        ports: [{ port: 8000 }],
+        rimrock: { publish: [{ port: 80, containerPort: 8000 }] },
+      }),
+    ],
     inflict: warn("Port 80/tcp is not open: another program uses it."),
     repair: warn(""),
   },
