@@ -266,6 +266,8 @@ export class Platform {
         return next();
       })
       .get("/settings", ({ var: { worker } }) => success({ bindings: worker.bindings.map(hidden) }))
+      .get("/bindings", ({ var: { worker } }) => success(worker.bindings.map(hidden)))
+      .get("/routes", ({ var: { worker } }) => success(worker.routes ?? []))
       .get("/secrets", ({ var: { worker } }) =>
         success(worker.bindings.filter(({ type }) => type === "secret_text").map(hidden)),
       )
