@@ -75,7 +75,7 @@ export const workerSettings = {
 const HOST = "127.0.0.1";
 /** Names the folder of the state: never change it. */
 const WORKER_NAME = "rimrock";
-/** The limit of the old space leaves out the young generation, which would grow to 48 MB or more. */
+/** The old space's limit omits the young generation, which would grow to 48 MB instead of 24. */
 const STRICT_V8_FLAGS = [`--max-old-space-size=${STRICT_HEAP_MB}`, "--max-semi-space-size=8"];
 
 /** Resolves when workerd listens; rejects when its first start fails. */
