@@ -32,8 +32,19 @@ export function testComposeProject(startDocker: () => Promise<string>, withinMs:
   let developer: Developer;
   let cluster: TestProcess;
   let port = 0;
+  const agents = async (): Promise<string[]> => {
+    const { out } = await succeed(developer.rimrock(["agent", "list"]));
+    return [...(out.join().match(/machine-\d/g) ?? [])].sort();
+  };
   const start = async (): Promise<void> => {
     cluster = await developer.startCluster({ args: ["--cpus", "2", "--mem", "1024"], withinMs });
+    // `start` waits one minute and then warns. Emulated machines can take several minutes.
+    if (!textOf(cluster).includes("have not joined")) return;
+    const haveJoined = async (): Promise<boolean> => {
+      await sleep(withinMs / 200);
+      return (await agents()).length === 2;
+    };
+    await until(haveJoined, { what: () => "the machines have joined", withinMs });
   };
   const containers = (): Promise<readonly string[]> =>
     developer.docker("ps", "--filter", "label=rimrock.cluster", "--format", "{{.Names}}");
@@ -54,13 +65,7 @@ export function testComposeProject(startDocker: () => Promise<string>, withinMs:
 
   test("two machines join", async () => {
     await start();
-    const { out } = await succeed(developer.rimrock(["agent", "list"]));
-    expect(
-      out
-        .join()
-        .match(/machine-\d/g)
-        ?.sort(),
-    ).toEqual(["machine-1", "machine-2"]);
+    expect(await agents()).toEqual(["machine-1", "machine-2"]);
     expect(await containers()).toHaveLength(2);
   });
 
