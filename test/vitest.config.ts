@@ -157,6 +157,7 @@ export default defineConfig({
           name: "slow-qemu",
           include: EMULATED,
           setupFiles: ["test/ci/observe-file.ts"],
+          maxWorkers: availableParallelism(),
           sequence: { groupOrder: 1 },
         },
       },
