@@ -20,6 +20,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 597144140, bug: "srun padded the labels in a node's files for the whole step" },
     { seed: 624494337, bug: "a step with a range of nodes lacked SLURM_NTASKS_PER_NODE" },
     { seed: 624494343, bug: "a step with a range of nodes had it although it did not fit" },
+    { seed: 181956777, bug: "the comparison let Slurm spread an array's last task over two nodes" },
   ],
   "test/core/claim/at-random.slow.test.ts": [
     { seed: 624494324, bug: "a restart ended a gang's turn, and with it its expected start" },

@@ -144,6 +144,11 @@ function sameAllocation(call: Call, theirs?: Result, ours?: Result): string[] | 
   const counts = ["SLURM_JOB_NUM_NODES", "SLURM_NTASKS"];
   if (has(call, /^-N1-2/) && counts.some((name) => expected[name] !== actual[name]))
     return [`-N${actual.SLURM_JOB_NUM_NODES}`];
+  // Guide: an array's tasks run on one node each. Slurm spreads a later task over the CPUs that
+  // the earlier ones leave free.
+  const isSpread = (task: Variables): boolean => task.SLURM_JOB_NUM_NODES !== "1";
+  if (has(call, /^--array|^-a /) && !isSpread(expected) && theirs.tasks.some(isSpread))
+    return ["-N1"];
   // Guide: all nodes of a job get the same CPUs, and the tasks are spread evenly.
   const isUneven = expected.SLURM_JOB_CPUS_PER_NODE?.includes(",");
   const taskCpus = Number(actual.SLURM_CPUS_PER_TASK) || 1;
