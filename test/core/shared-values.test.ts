@@ -11,9 +11,12 @@ import { fc } from "../support/search.ts";
 import { after } from "./allocator/words.ts";
 
 test("equal resources are one object, and what is given back is always equal", () => {
-  const shared = new SharedValues();
+  const longLived = new SharedValues();
   fc.assert(
     fc.property(resources, resources, (a, b) => {
+      expect([a, b].map((it) => equals(longLived.resources(it), it))).toEqual([true, true]);
+      // A full cache is cleared, so only one with room promises to return the same object.
+      const shared = new SharedValues();
       const [first, second] = [shared.resources(a), shared.resources(b)];
       expect([equals(first, a), equals(second, b)]).toEqual([true, true]);
       expect(shared.resources(structuredClone(a))).toBe(first);
