@@ -394,9 +394,12 @@ const tick: Command = (world, { args }) => {
   const { host } = world;
   const untilMs = host.nowMs + duration.value;
   const lines: string[] = [];
-  for (;;) {
+  for (let turnsAtOnce = 0; ; turnsAtOnce++) {
     const dueMs = host.nextDueMs();
     if (dueMs === undefined || dueMs > untilMs) break;
+    if (dueMs > host.nowMs) turnsAtOnce = 0;
+    // No test timeout can interrupt this loop.
+    if (turnsAtOnce > 2_000) throw new Error("the master takes turns without end");
     host.nowMs = Math.max(host.nowMs, dueMs);
     lines.push(...world.apply({ type: "TIMER_DUE" }));
   }

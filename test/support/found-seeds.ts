@@ -27,6 +27,13 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 7023, bug: "a client's second claim kept displacing what blocked its first" },
     { seed: 977193105, bug: "a start was shown while a passed client had an offer of the room" },
     { seed: 977195102, bug: "a gang lost its precedence while its offers were unanswered" },
+    {
+      seed: 215984866,
+      bug: "the test expected a start before an idle team had answered its offer",
+    },
+    { seed: 215984886, bug: "a claim that became a gang kept its plan for fewer instances" },
+    { seed: 500003, bug: "at its quota, a claim gained and lost a hold without end" },
+    { seed: 500366, bug: "a move toward spare work cost a claim a hold, which it then took again" },
   ],
   "test/core/fair-shares/fair-shares.slow.test.ts": [
     {

@@ -57,6 +57,11 @@ function play(seed: number): { readonly backfilled: number; readonly restarts: n
       market.launch(offer, [{ cpus: 1, limitSeconds: limit() }]);
       if (offer.untilMs) seen.backfilled += market.host.state.tables.task.size - before;
     }
+    // A team without gangs can get a contest offer, for example when a restart has cleared its
+    // filters. The claim has no expected start until the team declines that offer.
+    for (const [role, claims] of waiting)
+      for (const it of claims.length === 0 ? market.offers(role) : [])
+        if (it.contest) market.decline(it, 1_000);
   };
 
   for (let round = 0; [...waiting.values()].flat().length > 0; round++) {

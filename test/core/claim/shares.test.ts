@@ -192,6 +192,30 @@ test("a claim for more than the cluster has holds only if a role with a larger s
   expect(heldFor(market)).toBe(2);
 });
 
+test.each([
+  ["a claim that catches up becomes one", { count: 3, resources: { cpus: 4 } }, "NEVER_FITS", 0],
+  [
+    "its count is raised while it catches up",
+    { count: 2, together: true, similar: 100 },
+    "HOLDING",
+    3,
+  ],
+])("a gang is not held in part after %s", (_, sent, state, instances) => {
+  const market = crowded(2);
+  // With so many claims, shares are compared only once a second.
+  market.subscribe("bio");
+  const tooLarge = (at: number) => ({ id: `${at}`, role: "bio", resources: { cpus: 5 } });
+  market.request("bio", { claims: Array.from({ length: 200 }, (_, at) => tooLarge(at)) });
+  const claim = { resources: { cpus: 1 }, ...sent };
+  market.claim("lab", claim);
+  market.say("tick 5s");
+  // This change triggers a comparison, so the next change gets none.
+  market.claim("lab", { ...claim, similar: 99 });
+  expect(market.host.state.tables.plan.rows().filter((it) => it.catchUp)).toHaveLength(1);
+  market.claim("lab", { ...claim, together: true, count: 3 });
+  expect([market.standing("lab").status.state, heldFor(market)]).toEqual([state, instances]);
+});
+
 test("a claim waits for a service only while its instances keep finishing", () => {
   const market = crowded(1, { endless: true });
   market.claim("lab");

@@ -1,6 +1,7 @@
 /** A reclaiming claim's size after its last victim has ended, when no rival is above its due. */
 import { expect, test } from "vitest";
-import { sized } from "../../../worker/core/request/size.ts";
+import { askedOf } from "../../../worker/core/facts/claim.ts";
+import { sized, stillNarrowed } from "../../../worker/core/request/size.ts";
 
 const cpus = (count: number) => [
   { name: "cpus", kind: "SCALAR", reservations: [], thousandths: count * 1_000 },
@@ -47,4 +48,15 @@ test.each([
     index: { victims: () => [], holdsOfClaim: () => [hold] },
   };
   expect(sized(state, sent, { ...sent, count: 8 }).count).toBe(expected);
+});
+
+test.each([
+  ["stays narrowed while it holds resources", undefined, 2],
+  ["gets its whole count if it becomes a gang", true, 4],
+])("a narrowed claim %s", (_, together, expected) => {
+  const claim = { frameworkId: "f", id: "c", role: "b", resources: { cpus: 1_000 } };
+  const known = { ...claim, count: 2, asked: { count: 4, most: 2, isNarrowed: true } };
+  const state = { tables: { plan: new Map() }, index: { holdsOfClaim: () => [{}] } };
+  const sent = stillNarrowed(state, { ...claim, count: 4, together }, known);
+  expect(askedOf(sent).count).toBe(expected);
 });

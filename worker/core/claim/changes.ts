@@ -128,6 +128,9 @@ function claimChanged(turn: Turn, before?: ClaimRow, after?: ClaimRow): void {
   if (after === undefined && claims.starts.has(key)) releasePersonLimit(turn, row);
   if (!isSame) release(state, key);
   if (!isSame && before) claims.precedences.delete(key);
+  // Separate instances may catch up with a partial plan, which is of no use to a gang.
+  if (after?.together && !before?.together && state.tables.plan.get(key)?.catchUp)
+    updatePlan(state, after, { catchUp: undefined });
   if (claims.scan?.key === key && !isSame) claims.scan = undefined;
   if (claims.survey?.key === key) claims.survey = undefined;
   claims.mayFindPlan(key);

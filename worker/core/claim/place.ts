@@ -39,6 +39,11 @@ interface Where {
   readonly aim: Aim;
   /** The most instances on each agent. Agents that it does not list get none. */
   readonly caps?: ReadonlyMap<AgentId, number> | undefined;
+  /**
+   * A claim that catches up does not shrink. If it did so in a move, it would grow again on the
+   * room that it gave up, and so on without end.
+   */
+  readonly keepsCount?: true;
 }
 
 /** Among equal openings, a claim keeps its own agents and spares those of later claims. */
@@ -56,6 +61,8 @@ export const HOLD_WORK = 100;
 /** How many instances the claim's next plan must cover. Only a gang is planned whole if large. */
 export function neededBy({ tables }: MasterState, claim: ClaimRow): number {
   const plan = tables.plan.get(keyOf.claim(claim));
+  // A gang may have grown since `catchUp` was last reviewed.
+  if (plan?.catchUp && claim.together) return claim.count;
   if (plan?.catchUp) return Math.min(plan.catchUp.instances, unservedOf(claim, plan));
   const waiting = waitingOf(claim, plan);
   return claim.together ? waiting : Math.min(waiting, CLAIM_AGENTS_MAX);
@@ -286,7 +293,7 @@ function penalized({ score, readyMs }: Opening): number {
 export function placeClaim(
   turn: Turn,
   claim: ClaimRow,
-  { agentIds, aim, caps }: Where,
+  { agentIds, aim, caps, keepsCount }: Where,
 ): ClaimObstacle | undefined {
   const { state } = turn;
   const fitter = new Fitter(state, claim);
@@ -295,10 +302,9 @@ export function placeClaim(
   const isPart = plan !== undefined && takesFewer(state, claim);
   const [all, held] = [neededBy(state, claim), instancesOf(holds)];
   // A claim that catches up takes free room without giving up what it holds.
-  const grows =
-    isPart && agentIds.length > 0 && aim === "NOW" && admitsCount(state, claim, held + 1);
-  const most = grows ? Math.min(unservedOf(claim, plan), held + 1) : 0;
-  const needed = aim === "NOW" ? Math.max(most, Math.min(all, held)) : all;
+  const grows = isPart && keepsCount && aim === "NOW" && admitsCount(state, claim, held + 1);
+  const most = isPart && keepsCount ? Math.min(unservedOf(claim, plan), held + Number(grows)) : 0;
+  const needed = Math.max(most, aim === "NOW" ? Math.min(all, held) : all);
   const spare = (isLocal(claim) && holds.length > 0 && state.claims.openings.get(fitter.key)) || [];
   const openings = [
     ...new Set([...holds.map(({ agentId }) => agentId), ...agentIds, ...spare]),

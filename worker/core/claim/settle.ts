@@ -448,7 +448,8 @@ class Planner {
           return;
         }
         const before = state.changes.length;
-        placeClaim(turn, claim, { agentIds: [agentId], aim: isSpare ? "SOONEST" : "NOW", caps });
+        const aim = isSpare ? "SOONEST" : "NOW";
+        placeClaim(turn, claim, { agentIds: [agentId], aim, caps, keepsCount: true });
         if (!state.changes.slice(before).some(({ table }) => table === "hold")) continue;
         // Later claims may use the rest.
         claims.toMoveTo.add(agentId);

@@ -30,6 +30,8 @@ export function stillNarrowed<Claim extends Sizable>(
   known: ClaimRow | undefined,
 ): Claim {
   if (!known?.asked?.isNarrowed || index.holdsOfClaim(keyOf.claim(known)).length === 0) return sent;
+  // A claim that has become a gang can start only whole.
+  if (sent.together) return sent;
   const { count, most: wanted } = askedOf(sent);
   const left = known.asked.most - (tables.plan.get(keyOf.claim(known))?.served ?? 0);
   const most = Math.min(left, wanted + (sent.similar ?? 0));
