@@ -399,7 +399,8 @@ const tick: Command = (world, { args }) => {
     if (dueMs === undefined || dueMs > untilMs) break;
     if (dueMs > host.nowMs) turnsAtOnce = 0;
     // No test timeout can interrupt this loop.
-    if (turnsAtOnce > 2_000) throw new Error("the master takes turns without end");
+    if (turnsAtOnce > 2_000)
+      throw new Error(`the master is not idle after 2,000 turns at ${dueMs} ms`);
     host.nowMs = Math.max(host.nowMs, dueMs);
     lines.push(...world.apply({ type: "TIMER_DUE" }));
   }

@@ -33,7 +33,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     },
     { seed: 215984886, bug: "a claim that became a gang kept its plan for fewer instances" },
     { seed: 500003, bug: "at its quota, a claim gained and lost a hold without end" },
-    { seed: 500366, bug: "a move toward spare work cost a claim a hold, which it then took again" },
+    { seed: 500366, bug: "a move toward spare work dropped a hold, which was then taken again" },
   ],
   "test/core/fair-shares/fair-shares.slow.test.ts": [
     {

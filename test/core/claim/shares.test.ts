@@ -193,14 +193,14 @@ test("a claim for more than the cluster has holds only if a role with a larger s
 });
 
 test.each([
-  ["a claim that catches up becomes one", { count: 3, resources: { cpus: 4 } }, "NEVER_FITS", 0],
+  ["it was a catching-up claim before", { count: 3, resources: { cpus: 4 } }, "NEVER_FITS", 0],
   [
     "its count is raised while it catches up",
     { count: 2, together: true, similar: 100 },
     "HOLDING",
     3,
   ],
-])("a gang is not held in part after %s", (_, sent, state, instances) => {
+])("a gang gets no partial plan when %s", (_, sent, state, instances) => {
   const market = crowded(2);
   // With so many claims, shares are compared only once a second.
   market.subscribe("bio");

@@ -52,7 +52,7 @@ test.each([
 
 test.each([
   ["stays narrowed while it holds resources", undefined, 2],
-  ["gets its whole count if it becomes a gang", true, 4],
+  ["gets its full count if it becomes a gang", true, 4],
 ])("a narrowed claim %s", (_, together, expected) => {
   const claim = { frameworkId: "f", id: "c", role: "b", resources: { cpus: 1_000 } };
   const known = { ...claim, count: 2, asked: { count: 4, most: 2, isNarrowed: true } };

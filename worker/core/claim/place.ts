@@ -40,8 +40,8 @@ interface Where {
   /** The most instances on each agent. Agents that it does not list get none. */
   readonly caps?: ReadonlyMap<AgentId, number> | undefined;
   /**
-   * A claim that catches up does not shrink. If it did so in a move, it would grow again on the
-   * room that it gave up, and so on without end.
+   * Keeps the instances that a catching-up claim already holds, and with the aim NOW adds one.
+   * Otherwise the planner's moves could drop a hold and take it again in an infinite loop.
    */
   readonly keepsCount?: true;
 }

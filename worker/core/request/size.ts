@@ -30,7 +30,7 @@ export function stillNarrowed<Claim extends Sizable>(
   known: ClaimRow | undefined,
 ): Claim {
   if (!known?.asked?.isNarrowed || index.holdsOfClaim(keyOf.claim(known)).length === 0) return sent;
-  // A claim that has become a gang can start only whole.
+  // A claim that has become a gang must start all its instances at once.
   if (sent.together) return sent;
   const { count, most: wanted } = askedOf(sent);
   const left = known.asked.most - (tables.plan.get(keyOf.claim(known))?.served ?? 0);
