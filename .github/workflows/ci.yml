@@ -23,7 +23,7 @@ jobs:
     # .ci/run needs Debian's packages. The tests create namespaces and cgroups, and mount overlays
     # in /tmp, which therefore cannot be an overlay itself.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init --cgroupns=host
       volumes:
         - /tmp

@@ -8,9 +8,9 @@ export function ordinaryUser(folder: string): Runtime {
   const cwd = join(folder, "user-checkout");
   const { uid, gid } = statSync(cwd);
   const { CI, NO_COLOR, TMPDIR, WRANGLER_SEND_METRICS, RIMROCK_USER_HOME: HOME } = process.env;
-  const PATH = `${folder}/newest-node/bin:/usr/local/bin:/usr/bin:/bin`;
+  const PATH = `${folder}/oldest-node/bin:/usr/local/bin:/usr/bin:/bin`;
   const env = { CI, NO_COLOR, TMPDIR, WRANGLER_SEND_METRICS, HOME, PATH };
-  return { name: "ordinary user, newest Node", options: { cwd, uid, gid, env } };
+  return { name: "ordinary user, oldest Node", options: { cwd, uid, gid, env } };
 }
 
 /** See `support/repetitions.ts`. */

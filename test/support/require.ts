@@ -18,7 +18,7 @@ export type RequirementName =
   | "podman"
   | "compose"
   | "pebble"
-  | "newest-node"
+  | "oldest-node"
   | "newer-caddy"
   | "django-app"
   | "qemu"
@@ -107,10 +107,10 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
     onPath("docker-compose") ? undefined : "Compose missing; conda-forge has it as docker-compose",
   "newer-caddy": () =>
     newerCaddy() ? undefined : "a newer Caddy missing; put conda-forge's at the end of the PATH",
-  "newest-node": () =>
-    existsSync(`${process.env.RIMROCK_NEWEST_NODE}/node`)
+  "oldest-node": () =>
+    existsSync(`${process.env.RIMROCK_OLDEST_NODE}/node`)
       ? undefined
-      : "a current Node missing; set RIMROCK_NEWEST_NODE to its bin folder, as .ci/run does",
+      : "Node 20 missing; set RIMROCK_OLDEST_NODE to its bin folder, as .ci/run does",
   pebble: () => (onPath("pebble") ? undefined : "Pebble missing; apt-get install pebble"),
   "django-app": () =>
     ["django", "psycopg2", "redis", "gunicorn"].every((name) =>
@@ -150,7 +150,7 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
   cpp: () =>
     ["g++", "cmake", "make", "curl-config"].every(onPath) && existsSync("/usr/include/nlohmann")
       ? undefined
-      : "C++ tools missing; apt-get install g++ cmake make libcurl4-openssl-dev nlohmann-json3-dev",
+      : "C++ tools missing; install CMake 4.4, and apt-get install g++ make libcurl4-openssl-dev nlohmann-json3-dev",
   curl: () => (onPath("curl") ? undefined : "curl missing; apt-get install curl"),
   dig: () => (onPath("dig") ? undefined : "dig missing; apt-get install bind9-dnsutils"),
   git: () => (onPath("git") ? undefined : "git missing; apt-get install git"),

@@ -139,14 +139,14 @@ const pinned = (folder: string) => {
   return lock.packages["node_modules/wrangler"].version;
 };
 const CURRENT = `Using wrangler ${pinned("agent/deploy/current-wrangler")}`;
+const FALLBACK = `Using wrangler ${pinned(".")}, because`;
 const isNodeOld = process.versions.node.localeCompare("22.19", "en", { numeric: true }) < 0;
-const newest = requirement("newest-node");
+const oldest = requirement("oldest-node");
 
 // In this file because they build dist/ too, and tests of one file run in turn.
-describe("on this Node", () =>
-  deployTests(process.env.PATH, isNodeOld ? `Using wrangler ${pinned(".")}, because` : CURRENT));
-describe.skipIf(newest.missing)(newest.title("on the newest Node"), () =>
-  deployTests(`${process.env.RIMROCK_NEWEST_NODE}:${process.env.PATH}`, CURRENT),
+describe("on this Node", () => deployTests(process.env.PATH, isNodeOld ? FALLBACK : CURRENT));
+describe.skipIf(oldest.missing)(oldest.title("on the oldest supported Node"), () =>
+  deployTests(`${process.env.RIMROCK_OLDEST_NODE}:${process.env.PATH}`, FALLBACK),
 );
 
 function deployTests(PATH: string, announcement: string) {
