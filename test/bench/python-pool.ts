@@ -27,7 +27,7 @@ export const pythonPool: Benchmark = {
   onlyByName: true,
   async measure({ quick }) {
     try {
-      const python = await installWithExecutor(["distributed==2026.11.0"]);
+      const python = await installWithExecutor(["distributed==2027.1.0"]);
       const { url } = await startCluster({ agents: 1, args: ["--cpus", "2"] });
       const sizes = quick ? ["500", "20"] : ["10000", "200"];
       const rounds = { Rimrock: [] as Round[], Dask: [] as Round[] };

@@ -68,7 +68,7 @@ const MAKE_IMAGE = `mkdir -p /run/image/bin; cd /run/image; python=$(readlink -f
 tar -c --exclude 'config-3*' --exclude __pycache__ /usr/bin/redis-* /usr/bin/python3 $python \\
   /usr/lib/$(basename $python) /etc/passwd /etc/group 2>/dev/null | tar -x
 ldd usr/bin/* 2>/dev/null | grep -o '[[:space:]]/[^ ]*' | sort -u | xargs cp -L --parents -t .
-cp "$(which busybox)" bin/sh; tar -c . | docker import - python:3.13-slim`;
+cp "$(which busybox)" bin/sh; tar -c . | docker import - python:3.15-slim`;
 const RECEIVER = `http.createServer((request, response) => {
   request.on("data", (body) => console.log(String(body))).on("end", () => response.end("ok"));
 }).listen(8099, () => console.log("listening"))`;
@@ -145,7 +145,7 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, { timeout: 600_000 
     control.write("/etc/caddy/Caddyfile", `{\nacme_ca ${ACME}\n}\n`);
     control.write(
       "/srv/redis/Dockerfile",
-      'FROM python:3.13-slim\nWORKDIR /data\nENTRYPOINT ["sh", "-c", "exec $0 $@ --protected-mode no"]\n',
+      'FROM python:3.15-slim\nWORKDIR /data\nENTRYPOINT ["sh", "-c", "exec $0 $@ --protected-mode no"]\n',
     );
     await control.sh(`${MAKE_IMAGE}; iptables -P FORWARD ACCEPT; rmdir /run/systemd/system
       mkdir -p /usr/local/lib/node_modules; ln -sT "${ROOT}" /usr/local/lib/node_modules/rimrock

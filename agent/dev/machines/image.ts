@@ -9,7 +9,7 @@ import { docker } from "./docker.ts";
 import install from "./install.sh";
 
 const IMAGE_NAME = "rimrock-machine";
-const DEFAULT_BASE = "node:22-bookworm-slim";
+const DEFAULT_BASE = "node:26-bookworm-slim";
 const PACKAGES = [
   ...new Set(FEATURE_PACKAGES.map(({ name }) => name)),
   ...["crun", "wireguard-go"],

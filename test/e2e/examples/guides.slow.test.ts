@@ -75,7 +75,7 @@ test.skipIf(python.missing)(python.title("services, jobs, commands and logs"), a
   const edit = "echo 'env: {VERSION: 2}' >>web.yaml; rimrock apply -f web.yaml --wait";
   await follow("services", {
     // These agents are not root, and no registry has the image.
-    "image: python:3.13-alpine\n": "",
+    "image: python:3.15-alpine\n": "",
     "rimrock service versions": `${edit}\nrimrock service versions`,
   });
   expect(await run("rimrock service show web --definition")).not.toContain("VERSION");

@@ -1,5 +1,5 @@
 # Add this folder with add_subdirectory or FetchContent, and link to rimrock::scheduler.
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 3.16...4.4)
 project(rimrock LANGUAGES CXX)
 
 find_package(CURL 7.80 REQUIRED)
