@@ -230,7 +230,7 @@ async function* filePieces(
   if (!opened.ok) return;
   const { file } = opened.value;
   try {
-    for (let at = from; at < to; ) {
+    for (let at = from; at < to;) {
       const chunk = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, to - at));
       const { bytesRead } = await file.read(chunk, 0, chunk.length, at);
       if (bytesRead === 0) return;

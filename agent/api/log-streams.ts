@@ -98,7 +98,7 @@ export class LogStreams {
     try {
       const endMs = performance.now() + STREAM_MS;
       let sentMs = Number.NEGATIVE_INFINITY;
-      for (let { record, newest } = first; !signal.aborted; ) {
+      for (let { record, newest } = first; !signal.aborted;) {
         const isOver = isLast(record, { waits }) || performance.now() >= endMs;
         const isNews = record.data.length > 0 || record.hasGap;
         if (isNews || isOver || performance.now() - sentMs >= LOG_HEARTBEAT_MS) {

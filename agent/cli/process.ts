@@ -88,7 +88,7 @@ function processTerminal(onReaderGone: () => void): Terminal {
  */
 function writeAll(descriptor: 1 | 2, text: string | Uint8Array, onReaderGone: () => void): void {
   const bytes = typeof text === "string" ? Buffer.from(text) : text;
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     try {
       at += writeSync(descriptor, bytes, at);
     } catch (error) {

@@ -317,12 +317,10 @@ export type ContainerNotRunning = {
 export type UpdateError = FileError | DockerError | ContainerNotRunning;
 export type UsageError = FileError | DockerError | ContainerNotRunning;
 export type KillError =
-  | ContainerNotRunning
-  | { readonly code: "SIGNAL_UNKNOWN"; readonly signal: string };
+  ContainerNotRunning | { readonly code: "SIGNAL_UNKNOWN"; readonly signal: string };
 /** NO_TERMINAL: none was asked for, or nothing in the container holds it open any more. */
 export type ResizeError =
-  | ContainerNotRunning
-  | { readonly code: "NO_TERMINAL"; readonly containerId: ContainerId };
+  ContainerNotRunning | { readonly code: "NO_TERMINAL"; readonly containerId: ContainerId };
 
 export interface Containerizer {
   /**

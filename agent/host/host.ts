@@ -50,9 +50,7 @@ export interface CommitError {
 }
 
 export type LeaveReason =
-  | ExitReason
-  | { readonly type: "CHECKPOINT_FAILED" }
-  | { readonly type: "UPGRADE" };
+  ExitReason | { readonly type: "CHECKPOINT_FAILED" } | { readonly type: "UPGRADE" };
 
 const OUTGOING = ["REGISTER", "POLL", "REPORT", "STANDING", "CALL", "SET_TIMER", "EXIT"] as const;
 type OutgoingEffect = Extract<Effect, { readonly type: (typeof OUTGOING)[number] }>;

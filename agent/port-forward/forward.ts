@@ -125,7 +125,7 @@ export class Forward {
     signal.addEventListener("abort", () => this.#wake(), { once: true });
     this.#wake();
     try {
-      for (let sent = 0; stream === this.#streams && !signal.aborted && !this.#isClosed; ) {
+      for (let sent = 0; stream === this.#streams && !signal.aborted && !this.#isClosed;) {
         sent = Math.max(sent, this.#confirmed);
         const record = this.#log[sent - this.#confirmed];
         if (record !== undefined) sent++;

@@ -46,7 +46,7 @@ function parseFields(text: string): Head | undefined {
   const codings: string[] = [];
   const options: string[] = [];
   let upgrade: string | undefined;
-  for (FIELD.lastIndex = start[0].length; !text.startsWith("\r\n", FIELD.lastIndex); ) {
+  for (FIELD.lastIndex = start[0].length; !text.startsWith("\r\n", FIELD.lastIndex);) {
     const field = FIELD.exec(text);
     if (field === null) return undefined;
     const { 1: name = "", 2: value = "" } = field;

@@ -28,8 +28,7 @@ export type Services = ReadonlyMap<string, Listed> | undefined;
 
 /** Undefined: the agent has no copy. */
 export type TableChange =
-  | { readonly changed: readonly Listed[]; readonly removed: readonly string[] }
-  | undefined;
+  { readonly changed: readonly Listed[]; readonly removed: readonly string[] } | undefined;
 
 /** The copy keeps a service's object until the service changes. */
 export function changeBetween(before: Services, now: Services): TableChange {

@@ -82,7 +82,7 @@ function numberAt(block: Buffer, at: number, length: number): number | undefined
 /** Parses `<length> <key>=<value>\n` records; undefined if malformed. */
 export function parsePax(bytes: Buffer): ReadonlyMap<string, string> | undefined {
   const records = new Map<string, string>();
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const blank = bytes.indexOf(32, at);
     const digits = bytes.toString("latin1", at, Math.max(blank, at));
     const end = at + Number(digits);
@@ -170,7 +170,7 @@ export class BlockReader {
 
   /** Streams the next bytes; fewer if the stream ends first. */
   async *pass(bytes: number): AsyncGenerator<Buffer> {
-    for (let left = bytes; left > 0; ) {
+    for (let left = bytes; left > 0;) {
       if (this.#rest.length === 0 && !(await this.#more())) return;
       const part = this.#rest.subarray(0, left);
       this.#rest = this.#rest.subarray(part.length);

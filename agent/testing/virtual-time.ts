@@ -163,7 +163,7 @@ export class VirtualTime {
 
   async #loop(): Promise<void> {
     await undefined;
-    for (let hasDoneIo = false; !this.stopped.aborted; ) {
+    for (let hasDoneIo = false; !this.stopped.aborted;) {
       await afterPromises();
       if (this.isEdgeBusy()) await this.#awaitEdge();
       if (this.stopped.aborted) break;

@@ -171,7 +171,7 @@ test("revoking a framework's token ends its call to an agent", async () => {
     body: { type: "GET_TASKS" },
   });
   const body = { ...session, poll_number: 0, acknowledged_command: 0 };
-  for (let hasArrived = false; !hasArrived; ) {
+  for (let hasArrived = false; !hasArrived;) {
     body.poll_number++;
     const { commands } = await site.json("/agent-link/v1/relay/relay-1/poll", {
       as: tokens.agent,

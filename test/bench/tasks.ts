@@ -102,7 +102,7 @@ async function oneCallAfterTheOther(master: string): Promise<number[]> {
     const accept = { offer_ids: [{ value: offer }], operations, filters: { refuse_seconds: 0 } };
     const acceptMs = performance.now();
     await framework.call({ type: "ACCEPT", accept });
-    for (let isOver = false; !isOver; ) {
+    for (let isOver = false; !isOver;) {
       const { status, atMs } = await framework.takeUpdate();
       const { task_id, uuid, state } = status;
       if (state === "TASK_RUNNING" && n >= warmUp) samples.push(atMs - acceptMs);

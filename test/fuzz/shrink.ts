@@ -11,7 +11,7 @@ export async function shrink(failure: Failure): Promise<Failure> {
   const kind = kindOf(failure.fact);
   let smallest = failure;
   for (let size = smallest.requests.length >> 1; size >= 1; size >>= 1) {
-    for (let at = 0; at < smallest.requests.length - 1; ) {
+    for (let at = 0; at < smallest.requests.length - 1;) {
       if (performance.now() - startMs > PATIENCE_MS) return smallest;
       const tried = without(smallest.requests, at, size);
       const again = await new Episode().repeat(tried);

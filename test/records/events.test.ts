@@ -189,7 +189,7 @@ test("pages go back without gap or repeat while new events arrive", async () => 
   const site = await TestDeployment.start();
   await weigh(site, 2, manyRoles);
   const roles = [];
-  for (let cursor = ""; cursor !== undefined; ) {
+  for (let cursor = ""; cursor !== undefined;) {
     const page = await site.json(`/events/search?types=weight&limit=25&since=1h&cursor=${cursor}`);
     await weigh(site, roles.push(...page.events.map(({ role }) => role)));
     cursor = page.next;

@@ -87,7 +87,7 @@ function simulate(random: Prng, agentWaitMs: number) {
   const delay = new DelayScheduling<number>({ agentWaitMs, rackWaitMs: 0 });
   const launched: { readonly locality: Locality; readonly waitedMs: number }[] = [];
   const firstOfferMs = new Map<number, number>();
-  for (let nextId = queue.length; launched.length < 5_000; ) {
+  for (let nextId = queue.length; launched.length < 5_000;) {
     free.sort((a, b) => a.atMs - b.atMs);
     const slot = free[0];
     if (slot === undefined) throw new Error("no slot");

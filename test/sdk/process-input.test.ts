@@ -66,7 +66,7 @@ test("a burst is repeated after 429, and no input follows one that failed", asyn
   let isClosed = false;
   async function* input() {
     try {
-      for (yield HEAD; ; ) yield data(new Uint8Array(1_000));
+      for (yield HEAD; ;) yield data(new Uint8Array(1_000));
     } finally {
       isClosed = true;
     }

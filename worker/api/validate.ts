@@ -178,7 +178,7 @@ export function checkBytes<N extends MessageName>(
 function largestPart(message: object): string {
   const half = roughLength(message) / 2;
   let path = "";
-  for (let part: unknown = message; typeof part === "object" && part !== null; ) {
+  for (let part: unknown = message; typeof part === "object" && part !== null;) {
     if (part instanceof Uint8Array) break;
     const large = Object.entries(part).find(([, value]) => roughLength(value) > half);
     if (large === undefined) break;

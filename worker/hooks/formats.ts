@@ -44,7 +44,7 @@ function discordText(text: string): string {
 
 /** Cuts the text before escaping it, so that no escape is cut in half. */
 function escapedWithin(most: number, escaped: (text: string) => string, text: string): string {
-  for (let length = Math.min(most, text.length); ; ) {
+  for (let length = Math.min(most, text.length); ;) {
     const result = escaped(cutText(text, length));
     if (result.length <= most) return result;
     length = Math.floor((length * most) / result.length);

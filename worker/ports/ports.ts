@@ -30,8 +30,7 @@ import type { MeterPort } from "./meter.ts";
 
 /** FAILED: the turn hit a bug, and wrote and sent nothing. */
 export type Applied =
-  | { readonly type: "REPLIED"; readonly reply: Reply }
-  | { readonly type: "FAILED" };
+  { readonly type: "REPLIED"; readonly reply: Reply } | { readonly type: "FAILED" };
 
 /** The last event before a read began. Masters of older releases do not say. */
 export interface ReadAt {
@@ -212,11 +211,7 @@ export type LinkRefusal = { readonly type: "REFUSED" } & (
 
 /** Why an operator's call to an agent failed. */
 export type CallRefusal =
-  | "AGENT_NOT_CONNECTED"
-  | "AGENT_LOST"
-  | "TIMED_OUT"
-  | "TOO_MANY_CALLS"
-  | "CALLER_REFUSED";
+  "AGENT_NOT_CONNECTED" | "AGENT_LOST" | "TIMED_OUT" | "TOO_MANY_CALLS" | "CALLER_REFUSED";
 
 /** `<relay>/<call>` on an agent's answer. The local front door reports a hang-up by this name. */
 export const CALL_NAME_HEADER = "Rimrock-Call-Name";

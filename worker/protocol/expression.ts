@@ -60,7 +60,7 @@ export function unrolledSize(text: string): number {
     last = size;
     open[open.length - 1] = (open.at(-1) ?? 0) + size;
   };
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const part = nextPart(text, at);
     at += part.length;
     if (part.kind === "OPEN") open.push(1);

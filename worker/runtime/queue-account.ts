@@ -39,7 +39,7 @@ export class QueueAccount {
     const { memory } = this.#runtime;
     const limit = memory.queueLimit(this.#lease, this.#runtime.nowMs());
     let bytes = this.#queues.queuedBytes();
-    for (let before = Number.POSITIVE_INFINITY; bytes > limit && bytes < before; ) {
+    for (let before = Number.POSITIVE_INFINITY; bytes > limit && bytes < before;) {
       memory.counts.streamsCut++;
       this.#queues.cutSlowest();
       [before, bytes] = [bytes, this.#queues.queuedBytes()];

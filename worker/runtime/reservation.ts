@@ -64,7 +64,7 @@ export class Reservation {
     }
     if (this.#waitedMs === 0) memory.counts.waits++;
     this.#isWaiting = true;
-    for (let pollMs = POLL_MS.first; this.#waitedMs < ROOM_WAIT_MS; ) {
+    for (let pollMs = POLL_MS.first; this.#waitedMs < ROOM_WAIT_MS;) {
       const fromMs = this.#runtime.nowMs();
       await new Promise<void>((resolve) => this.#runtime.after(pollMs, resolve));
       this.#waitedMs += Math.max(pollMs, this.#runtime.nowMs() - fromMs);

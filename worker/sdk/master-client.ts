@@ -189,7 +189,7 @@ export class MasterClient {
     attempt: () => Promise<R>,
     signal: AbortSignal,
   ): Promise<R> {
-    for (let leftMs = this.#callTimeoutMs / 2; ; ) {
+    for (let leftMs = this.#callTimeoutMs / 2; ;) {
       const response = await attempt();
       if (response === undefined) return response;
       const waitMs = retryAfterMsOf(response, this.timing.clock.now());

@@ -7,7 +7,7 @@ export async function allPages<Name extends string, Item>(
   read: (page: PageRequest) => Promise<Page<Name, Item>>,
 ): Promise<readonly Item[]> {
   const items: Item[] = [];
-  for (let cursor: string | undefined; ; ) {
+  for (let cursor: string | undefined; ;) {
     const page = await read({ limit: 1_000, cursor });
     items.push(...page[name]);
     cursor = page.next;

@@ -154,7 +154,7 @@ export class Volumes extends RouteGroup {
       return JSON.parse(await response.text());
     };
     for await (const piece of archive) {
-      for (let from = 0; from < piece.length; ) {
+      for (let from = 0; from < piece.length;) {
         if (length === part.length) await send({ more: true });
         const taken = piece.subarray(from, from + part.length - length);
         part.set(taken, length);

@@ -23,7 +23,7 @@ export function forPeriods(
   periodMs: number,
   visit: (startMs: number, lengthMs: number) => void,
 ): void {
-  for (let atMs = fromMs; atMs < toMs; ) {
+  for (let atMs = fromMs; atMs < toMs;) {
     const startMs = periodStartMs(atMs, periodMs);
     const endMs = Math.min(startMs + periodMs, toMs);
     visit(startMs, endMs - atMs);

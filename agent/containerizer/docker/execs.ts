@@ -189,7 +189,7 @@ export class Execs {
   async #processes(id: ContainerId): Promise<readonly number[]> {
     const all = await this.#table.snapshot();
     const family = new Set(all.flatMap(({ pid }) => (readMark(pid) === id ? [pid] : [])));
-    for (let size = -1; size !== family.size; ) {
+    for (let size = -1; size !== family.size;) {
       size = family.size;
       for (const { pid, parentPid } of all) if (family.has(parentPid)) family.add(pid);
     }
@@ -204,7 +204,7 @@ export class Execs {
     // Leftover processes may hold the streams open, so poll the exec as well.
     const wake = passed.then(() => undefined);
     let termination: ContainerTermination | undefined;
-    for (let pauseMs = POLL_MIN_MS; termination === undefined; ) {
+    for (let pauseMs = POLL_MIN_MS; termination === undefined;) {
       await Promise.race([wake, sleep(pauseMs, undefined, { ref: false })]);
       termination = await this.#ended(id, execId);
       pauseMs = Math.min(2 * pauseMs, POLL_MAX_MS);

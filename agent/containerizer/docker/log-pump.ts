@@ -220,7 +220,7 @@ export class LogPump {
   async #append(stream: Stream, data: Buffer): Promise<void> {
     const file = this.#files[stream];
     if (file === undefined) return;
-    for (let at = 0; at < data.length; ) {
+    for (let at = 0; at < data.length;) {
       try {
         at += writeSync(file, data, at);
       } catch (cause) {

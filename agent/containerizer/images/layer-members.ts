@@ -185,7 +185,7 @@ export class LayerMembers {
   #follow(from: Folder, base: string): Folder | undefined {
     let folder = from;
     let rest = [base];
-    for (let links = 0; rest.length > 0; ) {
+    for (let links = 0; rest.length > 0;) {
       const part = rest.shift() || ".";
       // As in a chroot, "../usr" at the root is "usr".
       if (part === "." || (part === ".." && !folder.parent && rest.length > 0)) continue;

@@ -60,7 +60,7 @@ export class LayeredTree {
   resolve(path: string, budget = { steps: Infinity }): ResolvedPath | { readonly why: string } {
     const rest = path.split("/").filter(Boolean);
     const way: { readonly name: string; readonly entry: Entry | undefined }[] = [];
-    for (let links = 0; rest.length > 0; ) {
+    for (let links = 0; rest.length > 0;) {
       if (--budget.steps < 0) return { why: "the path is too long" };
       const name = rest.shift() ?? "";
       if (name === ".") continue;

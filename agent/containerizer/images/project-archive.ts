@@ -47,7 +47,7 @@ export async function withArchive<Value>(
     const index = parseIndex(line, subPath);
     const buffer = Buffer.allocUnsafe(CHUNK_BYTES);
     function* chunks(start: number, end: number): Iterable<Buffer> {
-      for (let at = start; at < end; ) {
+      for (let at = start; at < end;) {
         const count = readSync(descriptor, buffer, 0, Math.min(end - at, CHUNK_BYTES), at);
         if (count === 0) throw damaged();
         at += count;

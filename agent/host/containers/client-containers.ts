@@ -68,8 +68,7 @@ interface Launching {
 }
 
 export type FoundContainer =
-  | TaskContainer
-  | { readonly kind: "CLIENT"; readonly container: ClientContainer };
+  TaskContainer | { readonly kind: "CLIENT"; readonly container: ClientContainer };
 
 /** EXISTS: the name is taken, perhaps because this call is a retry. */
 export type LaunchOutcome = Result<"LAUNCHED" | "EXISTS", ContainerCallError>;

@@ -340,7 +340,7 @@ export class ArchiveLinks {
     const place: string[] = [];
     // A stack: the next component is last.
     const left = namesOf(path);
-    for (let followed = 0; left.length > 0; ) {
+    for (let followed = 0; left.length > 0;) {
       const name = left.pop() ?? "";
       if (name === "..") {
         if (place.pop() === undefined) return undefined;

@@ -177,7 +177,7 @@ class LinkedCall {
 
   /** Waits for the body's next piece. Undefined: the caller has left. */
   async #take(): Promise<link.CallInputResponse | undefined> {
-    for (let failures = 0; !this.signal.aborted; ) {
+    for (let failures = 0; !this.signal.aborted;) {
       const heard = await this.#port.input(this.#inputSequence);
       if (heard.type !== "HEARD") {
         if (!(await this.#wait(heard, ++failures))) return undefined;
@@ -193,7 +193,7 @@ class LinkedCall {
   }
 
   async #listen(): Promise<void> {
-    for (let failures = 0; !this.signal.aborted; ) {
+    for (let failures = 0; !this.signal.aborted;) {
       if (this.#taking !== undefined) {
         await this.#taking;
         continue;

@@ -211,7 +211,7 @@ function copyRestAndCut(file: number, copy: number, from: number): void {
   try {
     while (at < enough) {
       const length = readSync(file, chunk, 0, CHUNK_BYTES, at);
-      for (let written = 0; written < length; ) {
+      for (let written = 0; written < length;) {
         written += writeSync(copy, chunk, written, length - written, end + written);
       }
       at += length;
@@ -235,7 +235,7 @@ async function makeRoomForOlder(
   }: LogRotationOptions & { readonly newBytes: number; readonly isCut?: boolean },
 ): Promise<void> {
   let kept = 0;
-  for (let bytes = newBytes; kept < filesMax - 1 && bytes < filesMax * bytesMax; ) {
+  for (let bytes = newBytes; kept < filesMax - 1 && bytes < filesMax * bytesMax;) {
     bytes += sizeOf(`${path}.${++kept}`);
   }
   const newest = lstatSync(`${path}.${kept + 1}`, { bigint: true, throwIfNoEntry: false });

@@ -232,7 +232,7 @@ class Tree {
         const from = Math.max(countedTo, start - (start % DISK_BLOCK_BYTES));
         countedTo = Math.ceil((start + data.length) / DISK_BLOCK_BYTES) * DISK_BLOCK_BYTES;
         this.#take(countedTo - from);
-        for (let at = 0; at < data.length; )
+        for (let at = 0; at < data.length;)
           at += (await file.write(data, at, data.length - at, start + at)).bytesWritten;
       }
       await file.truncate(expanded(next).size);

@@ -40,7 +40,7 @@ export async function openScratchFile(): Promise<FileHandle> {
 export async function savedLayers(file: FileHandle): Promise<readonly (SavedLayer | undefined)[]> {
   const [ranges, links] = [new Map<string, Range>(), new Map<string, string>()];
   let pax: ReadonlyMap<string, string> | undefined;
-  for (let start = BLOCK_BYTES; ; ) {
+  for (let start = BLOCK_BYTES; ;) {
     const header = parseHeader(await readAt(file, start - BLOCK_BYTES, BLOCK_BYTES));
     if (header === undefined) break;
     const { name, type, link } = header;

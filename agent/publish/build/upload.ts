@@ -143,7 +143,7 @@ async function checkedSize({ maxBytes }: MissingBlob, content: Content): Promise
 async function* piecesOf(content: Content): AsyncGenerator<readonly [number, Buffer]> {
   let [index, length, piece] = [0, 0, Buffer.allocUnsafe(PART_BYTES)];
   for await (const chunk of content.read()) {
-    for (let from = 0; from < chunk.length; ) {
+    for (let from = 0; from < chunk.length;) {
       const taken = chunk.subarray(from, from + PART_BYTES - length);
       piece.set(taken, length);
       [from, length] = [from + taken.length, length + taken.length];

@@ -138,7 +138,7 @@ function entriesOf(file: string, hashBytes: number): IndexEntry[] {
     let at = flagsAt + (isExtended ? 4 : 2);
     // Version 4 says how much to drop from the end of the previous path.
     let dropped = isCompressed ? -1 : path.length;
-    for (let byte = isCompressed ? 0x80 : 0; byte & 0x80; ) {
+    for (let byte = isCompressed ? 0x80 : 0; byte & 0x80;) {
       byte = index.readUInt8(at++);
       dropped = (dropped + 1) * 0x80 + (byte & 0x7f);
     }

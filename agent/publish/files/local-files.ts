@@ -206,7 +206,7 @@ function warnIfOutside(real: string, project: string, { folder, warn }: Origin):
 function readStream(path: string, limit: number): Buffer {
   const [file, content] = [openSync(path, "r"), Buffer.allocUnsafe(limit + 1)];
   try {
-    for (let length = 0; ; ) {
+    for (let length = 0; ;) {
       const read = readSync(file, content, length, content.length - length, null);
       if (read === 0) return content.subarray(0, length);
       length += read;

@@ -259,7 +259,7 @@ export class Lab {
       type: "ATTACH_CONTAINER_INPUT",
       attach_container_input: { type: "CONTAINER_ID", container_id },
     };
-    for (let acknowledged_command = 0; ; ) {
+    for (let acknowledged_command = 0; ;) {
       const polled = await this.#link("poll", { poll_number: ++this.#polls, acknowledged_command });
       const answer = decodeJson("rimrock.link.PollResponse", await polled.text());
       if (!answer.ok || !answer.value.commands?.length) return;

@@ -48,7 +48,7 @@ async function startLoad(env: Readonly<Record<string, string>>) {
   /** Returns the milliseconds until all have finished. */
   const run = async (prefix: string, count: number): Promise<number> => {
     const startMs = performance.now();
-    for (let left = count; left > 0; ) {
+    for (let left = count; left > 0;) {
       const length = Math.min(left, PER_LAUNCH);
       const tasks = Array.from({ length }, () => ({
         id: `${prefix}-${launched++}`,

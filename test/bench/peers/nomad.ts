@@ -201,7 +201,7 @@ async function submit(body: object): Promise<number> {
 
 /** Uses blocking queries, which return as soon as the object changes. */
 async function watch<T>(path: string, isDone: (value: T) => boolean): Promise<void> {
-  for (let index = "0"; ; ) {
+  for (let index = "0"; ;) {
     const response = await call(`${path}?index=${index}`, {});
     if (isDone((await response.json()) as T)) return;
     index = response.headers.get("X-Nomad-Index") ?? index;

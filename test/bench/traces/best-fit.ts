@@ -22,7 +22,7 @@ export function bestFit(tasks: readonly Arrival[], machines: readonly Size[]): n
   const starts = new Map<Arrival, number>();
   const running = new Set<{ task: Arrival; machine: (typeof free)[number]; end: number }>();
   let waiting: Arrival[] = [];
-  for (let next = 0; next < tasks.length || waiting.length > 0; ) {
+  for (let next = 0; next < tasks.length || waiting.length > 0;) {
     const now = Math.min(tasks[next]?.submitted ?? Infinity, ...[...running].map((it) => it.end));
     for (const ended of [...running].filter(({ end }) => end <= now)) {
       running.delete(ended);

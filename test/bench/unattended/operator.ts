@@ -244,7 +244,7 @@ async function tryFault(shop: WatchedShop, fault: Fault, quick: boolean | undefi
   const observed = () => shop.observedSince(inflictedMs);
   const judged = (repairedMs) => judgeFault({ cause, inflictedMs, repairedMs }, observed());
   await fault.inflict();
-  for (const endMs = Date.now() + TOLD_WITHIN_MS + laterMs + 15_000; Date.now() < endMs; ) {
+  for (const endMs = Date.now() + TOLD_WITHIN_MS + laterMs + 15_000; Date.now() < endMs;) {
     await sleep(1_000);
     const { statusMs, alertMs } = judged(Infinity);
     if (quick && statusMs !== undefined && alertMs !== undefined) break;

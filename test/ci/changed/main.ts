@@ -53,7 +53,7 @@ function parseOptions() {
 async function watch(first: readonly string[]): Promise<never> {
   const readTimes = () =>
     new Map(listFiles().map((path) => [path, statSync(path, { throwIfNoEntry: false })?.mtimeMs]));
-  for (let changed = first; ; ) {
+  for (let changed = first; ;) {
     const before = readTimes();
     const saved = (): string[] => {
       const now = readTimes();

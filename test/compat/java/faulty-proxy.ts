@@ -17,12 +17,7 @@ import { atEnd } from "../../e2e/harness.ts";
  * after it. REPEAT_UPDATES doubles every update of that stream.
  */
 export type Fault =
-  | "LOSE_REQUEST"
-  | "LOSE_RESPONSE"
-  | "STALL"
-  | "REPEAT_UPDATES"
-  | "RATE_LIMIT"
-  | "TOO_LARGE";
+  "LOSE_REQUEST" | "LOSE_RESPONSE" | "STALL" | "REPEAT_UPDATES" | "RATE_LIMIT" | "TOO_LARGE";
 
 export interface FaultyProxy {
   readonly address: string;

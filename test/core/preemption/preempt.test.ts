@@ -114,7 +114,7 @@ test("a claim larger than the lent guarantee gets the guaranteed part back", () 
   cluster.say("tick 2s");
   expect(cluster.kills()).toHaveLength(3);
   cluster.endVictims();
-  for (let left = 20; cluster.delivered("prod").length > 0; ) {
+  for (let left = 20; cluster.delivered("prod").length > 0;) {
     const [offer] = cluster.delivered("prod");
     const works = ONES.slice(0, offer?.delivery?.instances);
     cluster.launch(offer, works);

@@ -193,7 +193,7 @@ describe("streams", () => {
       );
       const bytes = Buffer.from(records.join(""));
       const port = await doorBefore(async (_request, response) => {
-        for (let at = 0; at < bytes.length; ) {
+        for (let at = 0; at < bytes.length;) {
           const end = at + 1 + random.below(9_000);
           response.write(bytes.subarray(at, end));
           at = end;
@@ -235,7 +235,7 @@ describe("streams", () => {
           ) + (starts[random.below(starts.length)] ?? "");
         const chunks = new RecordChunks(40);
         const out: Buffer[] = [];
-        for (let at = 0; at < text.length; ) {
+        for (let at = 0; at < text.length;) {
           const end = at + 1 + random.below(30);
           out.push(...chunks.push(Buffer.from(text.slice(at, end))));
           at = end;

@@ -28,7 +28,7 @@ describe.each(Object.entries(OWNERS))("with %s", (_, ownerOf) => {
       for (const [at, job] of jobsOf(seed).entries())
         await site.submit({ ...runOf(job, at), ...ownerOf(job) });
       const shown = [];
-      for (let runs: unknown[]; runs?.length !== 0; ) {
+      for (let runs: unknown[]; runs?.length !== 0;) {
         await site.cluster.advance(47_000);
         ({ runs } = await site.send("GET", "/runs/queue"));
         shown.push(...runs.filter((it) => it.expectedStart));

@@ -358,7 +358,7 @@ export class TestAgent {
     if (call.link) return void reply(200, "application/json", Buffer.from('{"has_rest":false}'));
     if (upload === undefined) return void reply(200, "application/gzip", this.archive);
     const pieces = [this.archive.subarray(0, upload.offset)];
-    for (let last = false; !last; ) {
+    for (let last = false; !last;) {
       const piece = await relay.callInput(relayId, { ...ids, sequence: pieces.length - 1 });
       pieces.push(piece.data);
       last = piece.last;

@@ -66,7 +66,7 @@ export class Scene {
   async all(path: string, as = this.site.admin) {
     const [kind = ""] = path.split("?");
     const entries = [];
-    for (let cursor: string | undefined = ""; cursor !== undefined; ) {
+    for (let cursor: string | undefined = ""; cursor !== undefined;) {
       const page = await this.lab.json(`/history/${path}&cursor=${cursor}`, { as });
       entries.push(...page[kind]);
       cursor = page.next;

@@ -62,7 +62,7 @@ export class World {
 
   /** Lets time pass without a turn, as for a master that is stopped. */
   skip(ms: number): void {
-    for (const endMs = this.nowMs + ms; this.nowMs < endMs; ) {
+    for (const endMs = this.nowMs + ms; this.nowMs < endMs;) {
       const hourMs = this.nowMs - (this.nowMs % 3_600_000);
       const stepMs = Math.min(endMs, hourMs + 3_600_000) - this.nowMs;
       for (const { role, agentId, resources } of this.holders()) {

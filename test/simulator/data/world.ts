@@ -51,7 +51,7 @@ export class DataWorld extends Environment {
       (thrown) => clock.fail(thrown),
     );
     try {
-      for (await undefined; !isDone; ) {
+      for (await undefined; !isDone;) {
         await afterPromises();
         const failure = clock.takeFailure();
         if (failure) throw failure.thrown;

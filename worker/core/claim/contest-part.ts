@@ -92,7 +92,7 @@ export function partFor(
   };
   if (nextToGain() === undefined) return room;
   own.count = 1;
-  for (let total = 1; fits(total + 1); ) {
+  for (let total = 1; fits(total + 1);) {
     const [next, step] = [nextToGain(), Math.ceil(total / 4)];
     if (next === undefined) break;
     next.count += step;

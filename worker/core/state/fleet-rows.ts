@@ -99,12 +99,7 @@ export type Phase =
   | { readonly state: "STOPPING"; readonly cause: StopCause };
 
 export type StopCause =
-  | StartFailure["cause"]
-  | "IDLE"
-  | "TAKEN_BACK"
-  | "UNREACHABLE"
-  | "MARKED_GONE"
-  | "STRAY";
+  StartFailure["cause"] | "IDLE" | "TAKEN_BACK" | "UNREACHABLE" | "MARKED_GONE" | "STRAY";
 
 export interface FleetMachineRow extends Row {
   readonly fleet: string;

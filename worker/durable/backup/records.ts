@@ -20,8 +20,7 @@ export type RowRecord<T extends TableName = TableName> = {
 }[T];
 
 export type StoreRecord =
-  | RowRecord
-  | { readonly table: ColdTableName; readonly number: number; readonly text: string };
+  RowRecord | { readonly table: ColdTableName; readonly number: number; readonly text: string };
 
 export function keyOfRecord<T extends TableName>({ table, row }: RowRecord<T>): string {
   return keyOf[table](row);

@@ -57,7 +57,7 @@ export class Entries {
   }
 
   lastNumber(table: StoreTable): number | undefined {
-    for (let last = HIGHEST; last >= LOWEST; ) {
+    for (let last = HIGHEST; last >= LOWEST;) {
       const { first } = this.#pages.extentAt(table, last);
       const entry = this.slice(table, first, last).found.at(-1);
       if (entry !== undefined) return entry[0];

@@ -130,7 +130,7 @@ export class LogStore {
 
   /** Looks each page up anew, because commits may run while the caller iterates. */
   *#range(table: StoreTable, first: number, last: number): Generator<Entry> {
-    for (let from = first; from <= last; ) {
+    for (let from = first; from <= last;) {
       const { found, end } = this.#entries.slice(table, from, last);
       for (const [number, text] of found) yield [number, detached(text)];
       from = end + 1;

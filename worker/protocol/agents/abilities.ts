@@ -70,12 +70,7 @@ export const FEATURE_NAMES: { readonly [F in AgentFeature]: string } = {
  * Docker has the bridge network. `any_runtime` is met by `docker` as well as by `oci_runtime`.
  */
 export type Ability =
-  | AgentFeature
-  | "any_image"
-  | "bridged_image"
-  | "any_runtime"
-  | NetworkAbility
-  | CapabilityAbility;
+  AgentFeature | "any_image" | "bridged_image" | "any_runtime" | NetworkAbility | CapabilityAbility;
 
 /** The agent grants this Linux capability to a container with Docker's defaults. */
 type CapabilityAbility = `capability:${string}`;

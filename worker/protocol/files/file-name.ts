@@ -13,7 +13,7 @@ export function fileNameText(bytes: Uint8Array): string {
   const whole = decodeUtf8(bytes);
   if (whole !== undefined && !RAW_CHARACTERS.test(whole)) return whole;
   let text = "";
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const character = characterAt(bytes, at);
     if (character === undefined) text += String.fromCharCode(RAW + (bytes[at++] ?? 0));
     else {

@@ -101,7 +101,7 @@ export class EndpointLog {
   after(version: string, lengthMax = Number.POSITIVE_INFINITY): Step[] | undefined {
     const steps: Step[] = [];
     let length = 0;
-    for (let at = version; at !== this.version; ) {
+    for (let at = version; at !== this.version;) {
       const step = this.#steps.get(at);
       if (step === undefined) return undefined;
       length += step.changes.length;

@@ -289,15 +289,7 @@ export interface TunnelFrame {
 
 /** `rimrock.link.TunnelFrame.Type` */
 export type TunnelFrameType =
-  | "UNKNOWN"
-  | "OPEN"
-  | "OPENED"
-  | "DATA"
-  | "END"
-  | "CREDIT"
-  | "RESET"
-  | "CLOSE"
-  | "HEARTBEAT";
+  "UNKNOWN" | "OPEN" | "OPENED" | "DATA" | "END" | "CREDIT" | "RESET" | "CLOSE" | "HEARTBEAT";
 
 /** `rimrock.link.VolumeCall` */
 export interface VolumeCall {

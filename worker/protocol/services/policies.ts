@@ -205,7 +205,6 @@ export interface UpgradeStrategy {
 }
 
 export type UnreachableStrategy =
-  | "disabled"
-  | { readonly inactiveAfterSeconds: number; readonly expungeAfterSeconds: number };
+  "disabled" | { readonly inactiveAfterSeconds: number; readonly expungeAfterSeconds: number };
 
 export type KillSelection = "YOUNGEST_FIRST" | "OLDEST_FIRST";

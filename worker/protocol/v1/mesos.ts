@@ -1245,12 +1245,7 @@ export interface VolumeSource {
 
 /** `mesos.v1.Volume.Source.Type` */
 export type VolumeSourceType =
-  | "UNKNOWN"
-  | "DOCKER_VOLUME"
-  | "SANDBOX_PATH"
-  | "SECRET"
-  | "HOST_PATH"
-  | "CSI_VOLUME";
+  "UNKNOWN" | "DOCKER_VOLUME" | "SANDBOX_PATH" | "SECRET" | "HOST_PATH" | "CSI_VOLUME";
 
 /** `mesos.v1.Volume.Source.DockerVolume` */
 export interface VolumeSourceDockerVolume {
@@ -1524,13 +1519,7 @@ export type CgroupInfoBlkio = Readonly<Record<string, never>>;
 
 /** `mesos.v1.CgroupInfo.Blkio.Operation` */
 export type CgroupInfoBlkioOperation =
-  | "UNKNOWN"
-  | "TOTAL"
-  | "READ"
-  | "WRITE"
-  | "SYNC"
-  | "ASYNC"
-  | "DISCARD";
+  "UNKNOWN" | "TOTAL" | "READ" | "WRITE" | "SYNC" | "ASYNC" | "DISCARD";
 
 /** `mesos.v1.CgroupInfo.Blkio.Value` */
 export interface CgroupInfoBlkioValue {

@@ -120,10 +120,7 @@ export interface AttributeConstraintSelector {
 
 /** `mesos.v1.scheduler.AttributeConstraint.Selector.PseudoattributeType` */
 export type AttributeConstraintSelectorPseudoattributeType =
-  | "UNKNOWN"
-  | "HOSTNAME"
-  | "REGION"
-  | "ZONE";
+  "UNKNOWN" | "HOSTNAME" | "REGION" | "ZONE";
 
 /** `mesos.v1.scheduler.AttributeConstraint.Predicate` */
 export interface AttributeConstraintPredicate {

@@ -62,7 +62,7 @@ export function decodeUtf8(
   // A plain array: as arguments of a call it is several times faster than a typed one.
   const units = new Array<number>(Math.min(to - from, SLICE));
   let count = 0;
-  for (let at = from; at < to; ) {
+  for (let at = from; at < to;) {
     if (count > SLICE - 2) {
       text += textOfUnits(units, count);
       count = 0;

@@ -120,7 +120,7 @@ async function awaitVerdict(
   { operator, upgrade, clock, signal }: Rollout,
 ): Promise<Verdict> {
   const longestMs = 2 * (UPGRADE_STEP_MS + upgrade.timeout_ms) + upgrade.trial_ms + RESTARTS_MS;
-  for (const deadlineMs = clock.nowMs() + longestMs; clock.nowMs() < deadlineMs; ) {
+  for (const deadlineMs = clock.nowMs() + longestMs; clock.nowMs() < deadlineMs;) {
     await clock.sleep(POLL_MS);
     failIfAborted(signal);
     const status = await operator.upgradeStatus(id).catch(async (error) => {

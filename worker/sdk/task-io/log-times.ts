@@ -32,7 +32,7 @@ export class LineDates {
   ): readonly DatedBytes[] {
     const { offset, marks, nowMs } = at;
     const pieces: DatedBytes[] = [];
-    for (let from = 0, mark = 0; from < bytes.length; ) {
+    for (let from = 0, mark = 0; from < bytes.length;) {
       while ((marks[mark]?.size ?? Infinity) <= offset + from) mark++;
       const timeMs = this.#openMs ?? marks[mark]?.timeMs ?? nowMs;
       const last = this.#openMs === undefined ? (marks[mark]?.size ?? Infinity) - offset - 1 : from;
@@ -81,7 +81,7 @@ export async function* withoutStalls(
   clock: Clock,
   log: AsyncGenerator<DatedBytes, void>,
 ): AsyncGenerator<DatedBytes, void> {
-  for (let piece: DatedBytes | undefined; piece !== CAUGHT_UP; ) {
+  for (let piece: DatedBytes | undefined; piece !== CAUGHT_UP;) {
     const [next, timer] = [log.next(), new AbortController()];
     const late = sleep(clock, PATIENCE_MS, timer.signal);
     const isLate = !(await Promise.race([next, late]).finally(() => timer.abort()));
@@ -109,7 +109,7 @@ export async function* withLinePrefix(
     }
     const prefix = new TextEncoder().encode(prefixOf(timeMs));
     const parts: Uint8Array[] = [];
-    for (let from = 0; from < data.length; ) {
+    for (let from = 0; from < data.length;) {
       const to = data.indexOf(LINE_FEED, from) + 1 || data.length;
       if (isLineStart) parts.push(prefix);
       parts.push(data.subarray(from, to));

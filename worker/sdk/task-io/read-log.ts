@@ -174,7 +174,7 @@ export async function findTail(
   for (const file of files) {
     base -= file.size;
     // A newline in the last byte does not start another line.
-    for (let end = Math.min(file.size, total - 1 - base); end > 0; ) {
+    for (let end = Math.min(file.size, total - 1 - base); end > 0;) {
       const offset = Math.max(0, end - PIECE_BYTES);
       const range = { path: file.path, offset, length: end - offset };
       const { data } = await operator.readFile(agentId, range);

@@ -72,7 +72,7 @@ async function* inMessages(
   { agentId, path }: AgentPlace,
   { from, to }: Range,
 ): AsyncGenerator<Uint8Array, void> {
-  for (let offset = from; offset < to; ) {
+  for (let offset = from; offset < to;) {
     const pieces = Array.from({ length: AT_ONCE }, (_, at) => offset + at * PIECE_BYTES)
       .filter((at) => at < to)
       .map((at) => {

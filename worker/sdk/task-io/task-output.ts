@@ -34,8 +34,7 @@ export interface KeptOutput {
  * which you can read with `Operator.readFile` or `followFile`.
  */
 export type FoundOutput =
-  | KeptOutput
-  | (AgentPlace & { readonly source: "SANDBOX"; readonly size: number });
+  KeptOutput | (AgentPlace & { readonly source: "SANDBOX"; readonly size: number });
 
 /** The master takes much longer than this to notice that a machine has died. */
 const AGENT_PATIENCE_MS = 3_000;

@@ -4,15 +4,7 @@ import type { Counts } from "../../protocol/records/lists.ts";
 import { formatNumber } from "../../std/readable.ts";
 
 export type Mark =
-  | "waiting"
-  | "running"
-  | "unhealthy"
-  | "done"
-  | "killed"
-  | "failed"
-  | "away"
-  | "idle"
-  | "skipped";
+  "waiting" | "running" | "unhealthy" | "done" | "killed" | "failed" | "away" | "idle" | "skipped";
 
 export interface StateView {
   readonly mark: Mark;

@@ -5,8 +5,7 @@ import { followEvents } from "../../sdk/follow-events.ts";
 import { request } from "./request.ts";
 
 export type Link =
-  | { readonly state: "CONNECTING" | "LIVE" }
-  | { readonly state: "LOST"; readonly sinceMs: number };
+  { readonly state: "CONNECTING" | "LIVE" } | { readonly state: "LOST"; readonly sinceMs: number };
 
 export type StreamMessage = { readonly link: Link } | { readonly events: readonly ClusterEvent[] };
 

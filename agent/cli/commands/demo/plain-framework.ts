@@ -14,7 +14,7 @@ export async function fillOffers(
     if (event.type !== "OFFERS") continue;
     for (const offer of event.offers) {
       const tasks = [];
-      for (let left = offer.resources ?? []; ; ) {
+      for (let left = offer.resources ?? []; ;) {
         const part = takeResources(left, { cpus: 1, mem: 32 });
         if (!part.ok) break;
         left = part.rest;

@@ -109,7 +109,7 @@ export async function fetchFile(
     let at = await resumeAt(operator, place, descriptor);
     fs.ftruncateSync(descriptor, at);
     for await (const { data, size } of readPieces(operator, place, { from: at })) {
-      for (let from = 0; from < data.length; ) {
+      for (let from = 0; from < data.length;) {
         from += fs.writeSync(descriptor, data, from, data.length - from, at + from);
       }
       at += data.length;

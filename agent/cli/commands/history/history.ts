@@ -131,7 +131,7 @@ async function readPages<K extends HistoryKind>(
     ),
   );
   let cursor: string | undefined;
-  for (let left = Number(limit); left > 0; ) {
+  for (let left = Number(limit); left > 0;) {
     const page: HistoryPage<K> = await operator.records.history(kind, {
       ...filter,
       since,

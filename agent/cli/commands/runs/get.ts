@@ -69,7 +69,7 @@ export async function downloadResults(
     }
   };
   let launched = 0;
-  for (let cursor: string | undefined = "0"; cursor !== undefined && +cursor < count; ) {
+  for (let cursor: string | undefined = "0"; cursor !== undefined && +cursor < count;) {
     const page = await context.operator.runs.instances(run.id, { cursor, limit: PAGE_LENGTH });
     const left = page.instances.filter(({ number, tasks }) => number <= count && tasks.length > 0);
     launched += left.length;

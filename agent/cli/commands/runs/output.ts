@@ -128,7 +128,7 @@ class OutputReader {
   async read(): Promise<void> {
     const { failed, follow, instance: only } = this.#choice;
     const state = failed && !follow ? "unsuccessful" : undefined;
-    for (let after = 0; !this.#signal.aborted; ) {
+    for (let after = 0; !this.#signal.aborted;) {
       after = ([...this.#open.keys()].find((number) => number > after) ?? this.#last + 1) - 1;
       if (after === only) return;
       const page = await this.#context.operator.runs.instances(this.#run.id, {

@@ -310,7 +310,7 @@ async function instancesOf(
 ): Promise<Partial<InstancePage>> {
   const instances: RunInstance[] = [];
   let killed = 0;
-  for (let cursor: string | undefined; ; ) {
+  for (let cursor: string | undefined; ;) {
     const page = await operator.runs.instances(run.id, { limit: PAGE, cursor });
     instances.push(...page.instances);
     killed += page.instances.filter(({ state }) => state === "KILLED").length;

@@ -235,7 +235,7 @@ function shapesOf(line: Line, hosts: readonly string[], agents?: readonly Node[]
   const range = nodeRange(line);
   let fewest = shapeOf(line, largest?.(1));
   // More nodes may each have less room, so that the tasks need yet more nodes.
-  for (let count = 1; count < fewest.nodes; ) {
+  for (let count = 1; count < fewest.nodes;) {
     count = fewest.nodes;
     fewest = shapeOf(line, largest?.(count));
   }

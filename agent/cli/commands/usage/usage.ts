@@ -130,7 +130,7 @@ async function wholeReport(
   parameters: UsageParameters,
 ): Promise<UsageReport> {
   let groups: UsageReport["usage"] = [];
-  for (let cursor: string | undefined; ; ) {
+  for (let cursor: string | undefined; ;) {
     const page = await operator.records.usage({ ...parameters, limit: USAGE_PAGE_MAX, cursor });
     groups = groups.concat(page.usage);
     cursor = page.next;

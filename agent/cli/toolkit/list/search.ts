@@ -63,7 +63,7 @@ export async function searchAll<K extends ListKind, F extends ListField<K> = Lis
     if ([value].flat().includes("")) failUsage(`--${name} must not be empty`);
   const wanted = Number(parameters.limit ?? Number.POSITIVE_INFINITY);
   const rows: Pick<Listed[K], F>[] = [];
-  for (let cursor: string | undefined; ; ) {
+  for (let cursor: string | undefined; ;) {
     const limit = Math.min(wanted - rows.length, kind === "agents" ? 10_000 : 1_000);
     const page = await operator.records.search<K, F>(kind, {
       ...parameters,

@@ -44,7 +44,7 @@ export async function followLaunches(
   if (workload === undefined) return await showLogs(context, first, signal);
   const launches = new Launches(context, workload, signal);
   let worst = 0;
-  for (let wanted = first; ; ) {
+  for (let wanted = first; ;) {
     const { task } = wanted;
     const [drained, replaced] = [new AbortController(), new AbortController()];
     let hasEnded = isTerminal(task.state);
@@ -88,7 +88,7 @@ class Launches {
     const { records, clock } = this.#context.operator;
     const either = AbortSignal.any([this.#signal, drained]);
     this.#seen.add(id);
-    for (let soonMs = EXIT_POLL_MS; !this.#signal.aborted; ) {
+    for (let soonMs = EXIT_POLL_MS; !this.#signal.aborted;) {
       try {
         const [task] = (await records.search("tasks", { id })).tasks;
         if (task === undefined || isTerminal(task.state)) return task;
@@ -108,7 +108,7 @@ class Launches {
   async after(last: TaskRecord | undefined, label: string): Promise<TaskRecord | undefined> {
     const { name, isOver } = this.#workload;
     const say = (text: string): void => warn(this.#context, printable(text));
-    for (let hasSaid = false; !this.#signal.aborted; ) {
+    for (let hasSaid = false; !this.#signal.aborted;) {
       try {
         // A task that starts and ends between these two requests is still found.
         const isLast = await isOver(last);

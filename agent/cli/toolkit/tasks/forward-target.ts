@@ -90,7 +90,7 @@ export class ForwardTarget {
   /** Connects to the port at `index` of the current task, or else of the next. */
   async connect(index: number): Promise<ForwardedConnection> {
     const { signal } = this.#closing;
-    for (const deadlineMs = Date.now() + HOLD_MS; Date.now() < deadlineMs && !signal.aborted; ) {
+    for (const deadlineMs = Date.now() + HOLD_MS; Date.now() < deadlineMs && !signal.aborted;) {
       const current = this.#current;
       try {
         if (current.hasEnded) await pause(50, signal);

@@ -280,7 +280,7 @@ async function endOf(
 ): Promise<void> {
   if (isTerminal(task.state)) return;
   const either = AbortSignal.any([signal, drained]);
-  for (let soonMs = EXIT_POLL_MS; ; ) {
+  for (let soonMs = EXIT_POLL_MS; ;) {
     if (drained.aborted) {
       await pause(soonMs, signal);
       soonMs = Math.min(2 * soonMs, STATE_POLL_MS);

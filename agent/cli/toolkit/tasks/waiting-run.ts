@@ -19,7 +19,7 @@ export async function untilLaunched(context: CommandContext, word: string): Prom
   const run = await waitingRun(context, word);
   if (run === undefined) return;
   warn(context, waitText(run));
-  for (let isWaiting = true; isWaiting; ) {
+  for (let isWaiting = true; isWaiting;) {
     const { runs } = await context.operator.runs.list({ run: run.id });
     isWaiting = runs.some(({ counts, instances }) => counts.WAITING === instances);
     // The last pause lets the launch reach the master.

@@ -83,7 +83,7 @@ export function visibleMounts(mountinfo: string): readonly HostMount[] {
   const isReachable = (mount: Mount): boolean => {
     const parent = byId.get(mount.parent);
     if (parent === undefined || parent === mount) return true;
-    for (let at = mount.path; at !== "/"; ) {
+    for (let at = mount.path; at !== "/";) {
       at = dirname(at);
       if (places.has(`${parent.id} ${at}`)) return false;
     }

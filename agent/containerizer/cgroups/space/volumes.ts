@@ -267,7 +267,7 @@ function foreign(path: string, userId: number, { from }: UserRange): string {
 function throughTrustedLinks(path: string): string {
   let at = "/";
   let rest = resolve(path).split("/").filter(Boolean);
-  for (let links = 0; rest.length > 0; ) {
+  for (let links = 0; rest.length > 0;) {
     const [name = "", ...further] = rest;
     const next = join(at, name);
     const stat = lstatSync(next);

@@ -34,7 +34,7 @@ test.skipIf(runtimes.missing || process.arch !== "x64")(title, async () => {
   const image = { name: `${registry.host}/public/i386:1`, cached: true, overrides };
   startImagesWith("crun");
   await inImageLab(async (lab) => {
-    for (let isCompiled = false; !isCompiled; ) {
+    for (let isCompiled = false; !isCompiled;) {
       const mark = uniqueSleep();
       const spec = await start(lab, `${PROBE}; exec sleep ${mark}`, { image, environment: {} });
       const { containerId, sandboxDirectory } = spec;

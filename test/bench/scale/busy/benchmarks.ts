@@ -190,7 +190,7 @@ async function limit(
   const facts: Record<string, number> = {};
   let kept: (Step<number[]> & { readonly seconds: number }) | undefined;
   let hasFailed = false;
-  for (let mean = (agents * cpuMs) / 1_000 / FIRST_LOAD; kept === undefined || !hasFailed; ) {
+  for (let mean = (agents * cpuMs) / 1_000 / FIRST_LOAD; kept === undefined || !hasFailed;) {
     const seconds = Math.ceil(mean);
     // The master works off the queue of the previous round.
     await step("run", seconds * 1_000, (5 * agents) / seconds);

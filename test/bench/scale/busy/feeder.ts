@@ -125,7 +125,7 @@ export class Feeder {
   }
 
   async #runUntil(meanMs: number, isDone: () => boolean): Promise<void> {
-    for (let lastMs = Date.now(); !isDone(); ) {
+    for (let lastMs = Date.now(); !isDone();) {
       await pause(TICK_MS);
       const passedMs = Date.now() - lastMs;
       lastMs += passedMs;

@@ -42,7 +42,7 @@ export class LiveTasks {
 
   /** Newest first. Batches are small while their rows need parsing. */
   *batches(): Generator<readonly TaskEntry[]> {
-    for (let [end, size] = [this.#rows.length, 4]; end > 0; ) {
+    for (let [end, size] = [this.#rows.length, 4]; end > 0;) {
       const { misses } = this.#parsed;
       yield this.#rows.slice(Math.max(end - size, 0), end).map((row) => new LiveTask(row, this));
       end -= size;

@@ -19,7 +19,7 @@ export async function* scan<Item>(
   visit: JobsVisit,
   itemsOf: (state: State, row: JobRow) => readonly Item[],
 ): AsyncGenerator<readonly Item[]> {
-  for (let after: string | undefined; ; ) {
+  for (let after: string | undefined; ;) {
     const state = visit.state();
     const { jobs, next } = listJobs(state, visit.caller, { after, limit: BATCH_JOBS });
     let bytes = 0;

@@ -101,7 +101,7 @@ function latestDueTimes(
   { firstMs, nowMs, limit }: Record<"firstMs" | "nowMs" | "limit", number>,
 ): readonly number[] {
   const times: number[] = [];
-  for (let untilMs = nowMs; untilMs >= firstMs && times.length < limit; ) {
+  for (let untilMs = nowMs; untilMs >= firstMs && times.length < limit;) {
     const dueMs = Math.max(lastDueMs(schedule, untilMs) ?? firstMs, firstMs);
     times.push(dueMs);
     untilMs = dueMs - 1;

@@ -18,7 +18,7 @@ export function nextAllowedMs(
   assert("cron" in days, "allowed days are a cron expression");
   const [opensMs, toMs] = [sinceMidnightMs(allowedHours.from), sinceMidnightMs(allowedHours.to)];
   const closesMs = toMs > opensMs ? toMs : toMs + DAY_MS;
-  for (let fromMs = atMs; ; ) {
+  for (let fromMs = atMs; ;) {
     const offsetMs = offsetAtMs(zone, fromMs);
     const dayMs = nextWallMs(days.cron, fromMs + offsetMs - closesMs + 1);
     const allowedMs = Math.max(fromMs, dayMs + opensMs - offsetMs);

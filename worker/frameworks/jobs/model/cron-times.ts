@@ -23,7 +23,7 @@ interface Stretch {
 /** Infinite if there is none. */
 export function nextCronMs(zoned: ZonedCron, afterMs: number): number {
   const limitMs = Math.min(afterMs + LONGEST_GAP_MS, END_OF_TIME_MS);
-  for (let fromMs = Math.floor(afterMs) + 1; fromMs < limitMs; ) {
+  for (let fromMs = Math.floor(afterMs) + 1; fromMs < limitMs;) {
     const { endMs, offsetsMs } = stretchAt(zoned, fromMs);
     const dueMs = Math.min(...offsetsMs.map((ms) => nextWallMs(zoned.cron, fromMs + ms) - ms));
     if (dueMs < endMs || endMs >= limitMs) return dueMs;
@@ -52,7 +52,7 @@ export function lastCronMs(zoned: ZonedCron, untilMs: number): number | undefine
 
 export function countCron(zoned: ZonedCron, afterMs: number, untilMs: number): number {
   let count = 0;
-  for (let fromMs = Math.floor(afterMs) + 1; fromMs <= untilMs; ) {
+  for (let fromMs = Math.floor(afterMs) + 1; fromMs <= untilMs;) {
     const { endMs, offsetsMs } = stretchAt(zoned, fromMs);
     const toMs = Math.min(endMs, Math.floor(untilMs) + 1);
     const [offsetMs, otherMs] = offsetsMs;

@@ -13,8 +13,7 @@ import type { State } from "./state.ts";
 type Waiting = Pick<RunRow, "after" | "afterEach" | "unmet">;
 
 export type Progress =
-  | { readonly state: "PENDING" | "MET" }
-  | { readonly state: "UNMET"; readonly message: string };
+  { readonly state: "PENDING" | "MET" } | { readonly state: "UNMET"; readonly message: string };
 
 /** What a new or retried run has to wait for. Only an array's instances can wait separately. */
 export function dependenciesOf(

@@ -236,7 +236,7 @@ export class Log {
     this.arrived += lines.length;
     // The opening is kept whole, or a long stderr would push stdout out.
     if (!this.isFollowing || this.version.get() === 0) return;
-    for (let count = this.#lineCount; count > KEPT_LINES.following; ) {
+    for (let count = this.#lineCount; count > KEPT_LINES.following;) {
       count -= this.chunks.shift()?.lines.length ?? count;
       for (const reader of this.#readers) reader.start = 0;
     }

@@ -15,7 +15,7 @@ const PIPE_BUF = 4_096;
 
 /** It blocks, which makes the tasks wait for a slow reader. */
 export function writeFully(descriptor: number, bytes: Buffer): void {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     try {
       at += writeSync(descriptor, bytes, at);
     } catch (error) {
@@ -84,7 +84,7 @@ export class Outputs {
     const bytes = Buffer.from(shown, "latin1");
     const isPipe = this.#isPipe.get(descriptor) ?? fstatSync(descriptor).isFIFO();
     this.#isPipe.set(descriptor, isPipe);
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const fitting = isPipe ? bytes.subarray(at, at + PIPE_BUF).lastIndexOf("\n") + 1 : 0;
       const end = fitting > 0 ? at + fitting : bytes.length;
       writeFully(descriptor, bytes.subarray(at, end));

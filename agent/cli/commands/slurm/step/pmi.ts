@@ -102,7 +102,7 @@ export class PmiServer {
 /** Each block is a first node, a number of nodes, and the ranks on each of them. */
 export function mappingOf(nodes: readonly number[]): string {
   const blocks: [first: number, count: number, ranks: number][] = [];
-  for (let rank = 0; rank < nodes.length; ) {
+  for (let rank = 0; rank < nodes.length;) {
     const node = nodes[rank] ?? 0;
     const first = rank;
     while (nodes[rank] === node) rank++;

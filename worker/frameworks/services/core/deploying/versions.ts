@@ -125,7 +125,7 @@ function pastTree(state: State, id: string, version: Version): PastTree | undefi
 function entriesBelow<Value>(table: VersionTable<Value>, groupId: string, bound: Version): Value[] {
   const prefix = groupId === ROOT ? ROOT : `${groupId}/`;
   const values: Value[] = [];
-  for (let id = groupId; ; ) {
+  for (let id = groupId; ;) {
     const [key] = table.keys({ prefix, after: `${id} ${LAST}`, limit: 1 });
     if (key === undefined) return values;
     id = key.slice(0, key.indexOf(" "));
