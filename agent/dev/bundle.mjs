@@ -107,15 +107,18 @@ const LIBRARY_ENTRIES = {
 };
 /**
  * The test kit's CommonJS dependencies load Node's modules with `require`. `REQUIRE_BANNER` would
- * also go into the SDK, so each such module gets an ES module that imports it.
+ * also go into the SDK, so each such module gets an ES module that imports it. Other
+ * dependencies import them without the prefix `node:`.
  */
 const IMPORT_REQUIRED_BUILTINS = {
   name: "import-required-builtins",
   setup(build) {
     const { isBuiltin } = builtIn("node:module");
-    build.onResolve({ filter: /^\w+$/ }, ({ path, kind }) =>
-      kind === "require-call" && isBuiltin(path) ? { path, namespace: "builtin" } : undefined,
-    );
+    build.onResolve({ filter: /^\w+$/ }, ({ path, kind }) => {
+      if (!isBuiltin(path)) return undefined;
+      if (kind === "require-call") return { path, namespace: "builtin" };
+      return { path: `node:${path}`, external: true };
+    });
     build.onLoad({ filter: /./, namespace: "builtin" }, ({ path }) => ({
       contents: `export * from "node:${path}";`,
     }));
