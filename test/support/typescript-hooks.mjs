@@ -2,7 +2,7 @@
 import { createHash, randomUUID } from "node:crypto";
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { transform, version } from "esbuild";
+import { transformSync, version } from "esbuild";
 
 const root = new URL("../../", import.meta.url);
 const optionsOf = (path) => JSON.parse(readFileSync(new URL(path, root), "utf8")).compilerOptions;
@@ -19,11 +19,14 @@ export function resolve(specifier, context, next) {
   return { url: new URL(specifier, context.parentURL).href, shortCircuit: true };
 }
 
-export async function load(url, context, next) {
+export function load(url, context, next) {
   const loader = LOADERS[/^file:[^?]*\.(\w+)(?:\?|$)/.exec(url)?.[1]];
-  if (loader === undefined || context.importAttributes?.type) return next(url, context);
+  // Packages `require` JSON files, which must not become ES modules.
+  const isRequired = new Set(context.conditions).has("require");
+  if (loader === undefined || isRequired || context.importAttributes?.type)
+    return next(url, context);
   const sourcefile = fileURLToPath(url);
-  const source = await translate(readFileSync(sourcefile), {
+  const source = translate(readFileSync(sourcefile), {
     loader,
     sourcefile,
     format: "esm",
@@ -36,7 +39,7 @@ export async function load(url, context, next) {
 }
 
 /** The cache has one entry for each source file, so edits do not make it grow. */
-async function translate(text, options) {
+function translate(text, options) {
   const path = CACHE + createHash("sha1").update(options.sourcefile).digest("hex");
   const key = createHash("sha1")
     .update(JSON.stringify([version, options]))
@@ -45,7 +48,7 @@ async function translate(text, options) {
   const entry = useCache(() => readFileSync(path, "utf8"));
   // The key comes last, so that an entry which a crash has cut short does not match.
   if (entry?.endsWith(key)) return entry.slice(0, -key.length);
-  const { code } = await transform(text, options);
+  const { code } = transformSync(text, options);
   useCache(() => {
     const temporary = `${path}.${randomUUID()}`;
     mkdirSync(CACHE, { recursive: true });
