@@ -226,7 +226,7 @@ test("previews read a schedule back, with its rate and its traps", () => {
       "At 00:00, on day 13 of the month, and on Friday (UTC): 1",
       "  The job runs when either the day of the month or the day of the week matches.",
       "At 00:00, on the last Friday of the month (UTC): 1",
-      "At 00:00, on day 1 and the last day of the month (UTC): 1",
+      "At 00:00, on day 1 of the month and on the last day of the month (UTC): 1",
       "At 00:00, Saturday through Sunday (UTC): 1",
       "At 00:00, Sunday through Saturday (UTC): 1",
       "At 00:00, on the first Monday and third Friday of the month (UTC): 1",
