@@ -17,6 +17,7 @@ import { hasCrashed } from "./views/service.ts";
 const RECENT_FAILURE_MS = 600_000;
 /** Of each stream, so that a busy stdout cannot displace the error. */
 const LINES = 10;
+const STACK_FRAME = /^\s+at /;
 const TAIL_BYTES = 8_192;
 /** An unreachable agent must not hold up a page or a command. */
 const WAIT_MS = 5_000;
@@ -48,7 +49,8 @@ export type LastOutput =
 
 /**
  * Returns the last ten lines of a task's stdout and of its stderr, merged by time, from its agent
- * or the output bucket. The task may still run. Gives up after 5 s.
+ * or the output bucket. If they start within a stack trace, its message comes first. The task may
+ * still run. Gives up after 5 s.
  */
 export async function lastOutput(
   operator: Operator,
@@ -96,10 +98,19 @@ async function readOutput(
         .split(/\r?\n/);
       return texts.map((text) => ({ timeMs, stream, text }));
     });
-    return lines.slice(0, lines.findLastIndex(({ text }) => text.trim()) + 1).slice(-LINES);
+    return lastLinesOf(lines.slice(0, lines.findLastIndex(({ text }) => text.trim()) + 1));
   });
   const merged = (await Promise.all(streams)).flat().sort(byTime);
   return { state: "READ", lines: merged.map(({ stream, text }) => ({ stream, text })) };
+}
+
+/** Node and Java print an error's message before its stack frames, which can fill all the lines. */
+function lastLinesOf<Line extends OutputLine>(lines: readonly Line[]): readonly Line[] {
+  const [earlier, last] = [lines.slice(0, -LINES), lines.slice(-LINES)];
+  const message = earlier.findLast(({ text }) => !STACK_FRAME.test(text));
+  if (message === undefined || !STACK_FRAME.test(last[0]?.text ?? "")) return last;
+  const gap = message === earlier.at(-1) ? [] : [{ ...message, text: "…" }];
+  return [message, ...gap, ...last];
 }
 
 async function tailOf(

@@ -85,6 +85,29 @@ test("a task's streams are merged by time, and keep their exact bytes", async ()
   expect(await followed.ended).toBe(130);
 });
 
+const frames = (count, indent = "    ") =>
+  Array.from({ length: count }, (_, at) => `${indent}at step${at} (app:1)`);
+
+test.each([
+  [
+    "Node",
+    ["up", "Error", ...frames(30), "Node.js"],
+    ["Error", "…", ...frames(30).slice(21), "Node.js"],
+  ],
+  ["Java", ["up", "Error", ...frames(10, "\t")], ["Error", ...frames(10, "\t")]],
+  ["no message", frames(12), frames(12).slice(2)],
+  ["a message within the ten lines", ["up", "Error", ...frames(9)], ["Error", ...frames(9)]],
+])("the last output keeps the message of a long stack trace: %s", async (_, written, shown) => {
+  const it = await openLogs({ writes: false });
+  await it.apply(app("web", { cmd: "web" }));
+  it.write(it.task("web"), "stderr", `${written.join("\n")}\n`);
+  const { cli, ended } = it.start("logs web");
+  await ended;
+  const operator = new Operator({ master: MASTER_URL, transport: cli.transport });
+  const { lines } = await lastOutput(operator, it.task("web").id);
+  expect(lines.map(({ text }) => text)).toEqual(shown);
+});
+
 test("without recorded times, the stream that was written last comes last", async () => {
   const it = await openLogs({ writes: false });
   await it.apply(app("web", { cmd: "web" }));
