@@ -30,7 +30,7 @@ export function bundleQuickScripts(build, options) {
   return Promise.all(builds);
 }
 
-/** Loading it creates an `Intl.Segmenter`, which takes an eighth of a command's time. */
+/** Loading it is slow: it creates an `Intl.Segmenter`, and compiles a pattern of all emoji. */
 export const LAZY_STRING_WIDTH = {
   name: "lazy",
   setup(build) {

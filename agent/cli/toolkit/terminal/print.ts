@@ -8,7 +8,8 @@ import { COLOURS } from "./safe-terminal.ts";
 
 export { printable };
 
-const PLAIN = /^[ -~]*$/;
+/** ASCII, and the ellipsis of `cutToWidth`. */
+const PLAIN = /^[ -~…]*$/;
 
 type Rows = readonly (readonly string[])[];
 
