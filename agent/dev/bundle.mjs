@@ -108,7 +108,7 @@ const LIBRARY_ENTRIES = {
 /**
  * The test kit's CommonJS dependencies load Node's modules with `require`. `REQUIRE_BANNER` would
  * also go into the SDK, so each such module gets an ES module that imports it. Other
- * dependencies import them without the prefix `node:`.
+ * dependencies import them without the prefix `node:`, which this plugin adds.
  */
 const IMPORT_REQUIRED_BUILTINS = {
   name: "import-required-builtins",

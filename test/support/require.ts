@@ -148,7 +148,9 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
       ? undefined
       : "a JDK or Maven missing; apt-get install default-jdk-headless maven",
   cpp: () =>
-    ["g++", "cmake", "make", "curl-config"].every(onPath) && existsSync("/usr/include/nlohmann")
+    ["g++", "make", "curl-config"].every(onPath) &&
+    existsSync("/usr/include/nlohmann") &&
+    hasCmake()
       ? undefined
       : "C++ tools missing; install CMake 4.4, and apt-get install g++ make libcurl4-openssl-dev nlohmann-json3-dev",
   curl: () => (onPath("curl") ? undefined : "curl missing; apt-get install curl"),
@@ -302,6 +304,11 @@ export function python2Program(): string | undefined {
 export function newerCaddy(): string | undefined {
   const paths = (process.env.PATH ?? "").split(":").map((folder) => `${folder}/caddy`);
   return paths.findLast((path) => !/^(\/usr)?\/bin\//.test(path) && existsSync(path));
+}
+
+function hasCmake(): boolean {
+  const [version = ""] = /\d+\.\d+/.exec(String(spawnSync("cmake", ["--version"]).stdout)) ?? [];
+  return version.localeCompare("4.4", "en", { numeric: true }) >= 0;
 }
 
 function writable(path: string): boolean {

@@ -1,7 +1,7 @@
 /**
  * The Node.js that the installer downloads if the machine has none. The checksums are those of
- * `node-VERSION-linux-ARCH.tar.gz` in the release's SHASUMS256.txt. Node 25 and later need
- * libatomic, which a minimal system lacks.
+ * `node-VERSION-linux-ARCH.tar.gz` in the release's SHASUMS256.txt. It stays at Node 24, because
+ * later versions need libatomic, which a minimal system lacks.
  */
 export const PINNED_NODE = {
   version: "v24.22.0",
