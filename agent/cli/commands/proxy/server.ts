@@ -2,15 +2,16 @@
  * Passes requests to a cluster, with the login that `transport` adds. Clients written for Mesos
  * expect that an idle connection stays open, and that each event is one HTTP chunk.
  */
+import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { hostname } from "node:os";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
-import { pipeline } from "node:stream/promises";
 import { REQUEST_BYTES } from "../../../../worker/protocol/limits.ts";
 import type { RequestMaker } from "../../../../worker/sdk/transport.ts";
 import { endToEnd } from "../../../dev/front-door/head.ts";
 import { pageHost } from "../../../host/http/page-host.ts";
+import { writeChunk } from "../../../host/http/write-chunk.ts";
 import { isLoopbackHost } from "../../toolkit/connection/cluster-url.ts";
 import { errorText } from "../../toolkit/terminal/error-line.ts";
 import { type OwnAddress, rewriterFor } from "./addresses.ts";
@@ -127,7 +128,9 @@ async function forward(
   if (headers.delete("content-encoding") || rewriter) headers.delete("content-length");
   response.writeHead(answer.status, [...headers].flatMap(capitalized)).flushHeaders();
   const body = Readable.from(answer.body ?? []);
-  await (rewriter ? pipeline(body, rewriter, response) : pipeline(body, response));
+  for await (const piece of rewriter?.(body) ?? body)
+    if (!writeChunk(response, piece)) await once(response, "drain", { signal: leaving.signal });
+  response.end();
   return answer.status === 401 ? `${cluster} rejects the proxy's login` : undefined;
 }
 
