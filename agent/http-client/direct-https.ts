@@ -9,6 +9,7 @@ import { Agent } from "node:https";
 import type { Duplex } from "node:stream";
 import type { SecureContext, TLSSocket } from "node:tls";
 import { likelyAuthorities, trustedAuthorities } from "./authorities.ts";
+import { allowHandshakeBytes } from "./new-connection.ts";
 import type { ConnectOptions } from "./send.ts";
 
 export class DirectHttpsAgent extends Agent {
@@ -39,7 +40,7 @@ export class DirectHttpsAgent extends Agent {
       if (cause !== undefined && socket.authorizationError) {
         this.#likely = undefined;
         callback(null, this.#connectWithAll(options));
-      } else callback(cause ?? null, socket);
+      } else callback(cause ?? null, allowHandshakeBytes(socket));
     };
     signal?.addEventListener("abort", abort);
     socket.once("secureConnect", settle).once("error", settle);

@@ -8,11 +8,12 @@
 
 import { Agent as HttpAgent, request as httpRequest, type RequestOptions } from "node:http";
 import { type AgentOptions, Agent as HttpsAgent, request as httpsRequest } from "node:https";
-import { isIPv6 } from "node:net";
+import { isIPv6, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { SecureContext } from "node:tls";
 import { HttpProxyAgent } from "http-proxy-agent";
 import { trustedAuthorities } from "./authorities.ts";
+import { allowHandshakeBytes } from "./new-connection.ts";
 import { proxyFor, proxyShown } from "./proxy.ts";
 
 export interface OutwardOptions {
@@ -62,7 +63,7 @@ export class Outward {
       return failingAgent(secure ? new HttpsAgent() : new HttpAgent(), why);
     }
     // An HTTPS proxy's own certificate is verified too.
-    return secure ? new TunnelAgent(url, options) : new HttpProxyAgent(url.href, options);
+    return secure ? new TunnelAgent(url, options) : new ForwardAgent(url.href, options);
   }
 }
 
@@ -135,7 +136,7 @@ export class TunnelAgent extends HttpsAgent {
       if (answer.statusCode === 200) {
         const through: RequestOptions = Object.assign({}, options, { socket });
         const secured = super.createConnection(through);
-        if (secured) callback(null, secured);
+        if (secured) callback(null, allowHandshakeBytes(secured));
         return;
       }
       socket.destroy();
@@ -149,6 +150,13 @@ export class TunnelAgent extends HttpsAgent {
     asked.on("error", fail);
     asked.end();
     return undefined;
+  }
+}
+
+/** For plain HTTP. The connection to the proxy itself may use TLS. */
+class ForwardAgent extends HttpProxyAgent<string> {
+  override async connect(...given: Parameters<HttpProxyAgent<string>["connect"]>): Promise<Socket> {
+    return allowHandshakeBytes(await super.connect(...given));
   }
 }
 

@@ -1,9 +1,14 @@
-import { mkdtempSync } from "node:fs";
+import dns from "node:dns";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync } from "node:fs";
 import { createServer } from "node:https";
 import { type AddressInfo, connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect, test, vi } from "vitest";
+import { DirectHttpsAgent } from "../../../agent/http-client/direct-https.ts";
+import { Outward } from "../../../agent/http-client/outward.ts";
+import { sendRequest } from "../../../agent/http-client/send.ts";
 import { makeAuthority } from "../../support/authority.ts";
 import { startProxy } from "../../support/http-proxy.ts";
 import {
@@ -89,3 +94,33 @@ test("agent and command work behind a proxy, with a private certificate authorit
   expect(textOf(agent)).not.toContain("cannot open a WebSocket");
   expect(new Set(proxy.asked)).toEqual(new Set([`CONNECT ${HOST}:${port}`]));
 });
+
+test.each(["direct", "tunnel", "HTTPS proxy"])(
+  "unread bytes of a TLS handshake do not fail a request: %s",
+  async (route) => {
+    const authority = makeAuthority(mkdtempSync(join(tmpdir(), "rimrock-ca-")), HOST);
+    const server = createServer(authority, (_, response) => response.end());
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const proxy = await startProxy();
+    const { port } = server.address();
+    const certificates = readFileSync(authority.caFile, "utf8");
+    const outward = new Outward({ certificates, keepAlive: false });
+    // Real bytes arrive between two steps of one tick only by chance. Node 20 lacks the method.
+    const tcp = Object.getPrototypeOf(server._handle);
+    const spy = tcp.hasPendingRead && vi.spyOn(tcp, "hasPendingRead").mockReturnValue(true);
+    const lookup = vi.spyOn(dns, "lookup").mockImplementation((_, { all }, done) => {
+      const found = { address: "127.0.0.1", family: 4 };
+      setImmediate(() => (all ? done(null, [found]) : done(null, found.address, found.family)));
+    });
+    ends.push(() => [spy, lookup].map((it) => it?.mockRestore()), vi.unstubAllEnvs);
+    ends.push(
+      () => proxy.close(),
+      () => server.close().closeAllConnections(),
+    );
+    vi.stubEnv("https_proxy", proxy.url).stubEnv("http_proxy", `https://${HOST}:${port}`);
+    vi.stubEnv("no_proxy", "other.invalid");
+    const url = new URL(`${route === "HTTPS proxy" ? "http" : "https"}://${HOST}:${port}/`);
+    const agent = route === "direct" ? new DirectHttpsAgent(certificates) : outward.agentFor(url);
+    expect((await sendRequest(url, { agent, isRepeatable: false })).statusCode).toBe(200);
+  },
+);
