@@ -18,6 +18,7 @@ const RECENT_FAILURE_MS = 600_000;
 /** Of each stream, so that a busy stdout cannot displace the error. */
 const LINES = 10;
 const STACK_FRAME = /^\s+at /;
+const ERROR_NAME = /^[\w$.]*(?:Error|Exception)\b/;
 const TAIL_BYTES = 8_192;
 /** An unreachable agent must not hold up a page or a command. */
 const WAIT_MS = 5_000;
@@ -107,8 +108,13 @@ async function readOutput(
 /** Node and Java print an error's message before its stack frames, which can fill all the lines. */
 function lastLinesOf<Line extends OutputLine>(lines: readonly Line[]): readonly Line[] {
   const [earlier, last] = [lines.slice(0, -LINES), lines.slice(-LINES)];
-  const message = earlier.findLast(({ text }) => !STACK_FRAME.test(text));
-  if (message === undefined || !STACK_FRAME.test(last[0]?.text ?? "")) return last;
+  const isFrame = ({ text }: Line): boolean => STACK_FRAME.test(text);
+  if (last[0] === undefined || !isFrame(last[0])) return last;
+  const before = earlier.slice(0, earlier.findLastIndex((it) => !isFrame(it)) + 1);
+  // A message can have several lines, of which the first names the error.
+  const own = before.slice(before.findLastIndex(isFrame) + 1).filter(({ text }) => text.trim());
+  const message = own.findLast(({ text }) => ERROR_NAME.test(text)) ?? own.at(-1);
+  if (message === undefined) return last;
   const gap = message === earlier.at(-1) ? [] : [{ ...message, text: "…" }];
   return [message, ...gap, ...last];
 }

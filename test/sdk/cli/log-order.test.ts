@@ -95,6 +95,16 @@ test.each([
     ["Error", "…", ...frames(30).slice(21), "Node.js"],
   ],
   ["Java", ["up", "Error", ...frames(10, "\t")], ["Error", ...frames(10, "\t")]],
+  [
+    "several lines",
+    ["Error: no module", "- app", ...frames(10)],
+    ["Error: no module", "…", ...frames(10)],
+  ],
+  [
+    "an earlier trace",
+    ["Error", ...frames(1), "oops", "", ...frames(10)],
+    ["oops", "…", ...frames(10)],
+  ],
   ["no message", frames(12), frames(12).slice(2)],
   ["a message within the ten lines", ["up", "Error", ...frames(9)], ["Error", ...frames(9)]],
 ])("the last output keeps the message of a long stack trace: %s", async (_, written, shown) => {
