@@ -27,6 +27,8 @@ mount -t proc none root/proc; mount -t sysfs none root/sys
 mount --rbind /sys/fs/cgroup root/sys/fs/cgroup
 mkdir opt-upper opt-work
 mount -t overlay -o "lowerdir=$opt,upperdir=opt-upper,workdir=opt-work" none root/opt
+# Wrappers of programs in the host's /opt would shadow Debian's programs, and fail.
+[ "$opt" = /opt ] || grep -lIs '^exec /opt/' root/usr/local/bin/* | xargs -r rm
 for shared; do mkdir -p "root$shared"; mount --bind "$shared" "root$shared"; done
 cd root; mkdir .old; pivot_root . .old; umount -l /.old; cd /
 ip link set lo up; echo "booted as $pid"
