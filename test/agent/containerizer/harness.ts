@@ -22,6 +22,7 @@ import { DOCKER_DEFAULTS } from "../../../agent/containerizer/docker/docker.ts";
 import { OWNER_FILE } from "../../../agent/containerizer/docker/records.ts";
 import type { DockerSpec } from "../../../agent/containerizer/docker/spec.ts";
 import { type ContainerizerKind, containerizers } from "../../../agent/containerizer/index.ts";
+import { readProcess } from "../../../agent/containerizer/supervisor/process-table.ts";
 
 /** Made by test/support/docker-daemon.ts, which the virtual machine's bundle does without. */
 const TEST_IMAGE = "rimrock-test:1";
@@ -167,6 +168,12 @@ export async function until(what: string, condition: () => boolean): Promise<voi
     assert.ok(performance.now() < deadlineMs, `never happened: ${what}`);
     await sleep(5);
   }
+}
+
+/** Until the signal takes effect, a process that waits for a child can still reap it. */
+export async function suspend(pid: number): Promise<void> {
+  process.kill(pid, "SIGSTOP");
+  await until("it is stopped", () => readProcess(pid).state === "T");
 }
 
 /** Live processes with `text` among their arguments. */

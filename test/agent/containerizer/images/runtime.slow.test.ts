@@ -20,6 +20,7 @@ import {
   processesWith,
   run,
   start,
+  suspend,
   uniqueSleep,
   until,
 } from "../harness.ts";
@@ -318,7 +319,7 @@ describe.skipIf(runtimes.missing).each(RUNTIMES)(runtimes.title("with %s"), (nam
         const mark = uniqueSleep();
         const { containerId } = await start(lab, `exec sleep ${mark}`, over);
         const { pid, waiter } = await adopted(mark);
-        process.kill(waiter, "SIGSTOP");
+        await suspend(waiter);
         try {
           expect(await lab.containerizer.hasEnded(containerId)).toBe(false);
           process.kill(pid, "SIGKILL");
@@ -336,7 +337,7 @@ describe.skipIf(runtimes.missing).each(RUNTIMES)(runtimes.title("with %s"), (nam
       const outer = await start(lab, `exec sleep ${own}`, asInDocker());
       await start(lab, `exec sleep ${nested}`, within(outer));
       const [command, inner] = [await adopted(own), await adopted(nested)];
-      process.kill(inner.waiter, "SIGSTOP");
+      await suspend(inner.waiter);
       try {
         process.kill(command.pid, "SIGKILL");
         await until("the nested command is killed", () => readProcess(inner.pid).state === "Z");
