@@ -1,5 +1,4 @@
 /** Retires the machine that has both the database and the only Caddy, while a client writes. */
-import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { says } from "../e2e/harness.ts";
@@ -53,15 +52,17 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, { timeout: 400_000 
     expect(ids.filter((id) => !rows.includes(id))).toEqual([]);
     expect((await bed.operator.services.get("/db")).instances).toMatchObject([{ hostname }]);
   }
-  async function interrupt(step: RegExp, signal: NodeJS.Signals) {
-    const command = bed.start("sh", "-c", "exec rimrock agent retire node1 --to node2");
-    await says(command, step);
-    // The first process only enters the machine, and passes no signal on.
-    const [pid] = readFileSync(`/proc/${command.pid}/task/${command.pid}/children`, "utf8").split(
-      " ",
+  async function interrupt(step: string, signal: NodeJS.Signals) {
+    const preload = `NODE_OPTIONS=--require "${import.meta.dirname}/signal-after.cjs"`;
+    const retire = ["rimrock", "agent", "retire", "node1", "--to", "node2"];
+    const command = bed.start(
+      "env",
+      preload,
+      `SIGNAL=${signal}`,
+      `SIGNAL_AFTER=${step}`,
+      ...retire,
     );
-    expect(Number(pid)).toBeGreaterThan(1);
-    process.kill(Number(pid), signal);
+    await says(command, new RegExp(step));
     expect(await command.ended).not.toBe(0);
   }
 
@@ -94,7 +95,7 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, { timeout: 400_000 
       /Start Caddy on node2.*Move the volume.*DNS records must point to node2.*Remove/s,
     );
     expect(await bed.sh("rimrock ingress status")).toMatch(/runs:? +caddy\n/);
-    await interrupt(/Copying/, "SIGINT");
+    await interrupt("Copying", "SIGINT");
     await expectAllRowsOn("node1");
   });
 
@@ -103,8 +104,8 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, { timeout: 400_000 
     expect(pebble.issued()).toBe(1);
     await addRecord(node2);
     const from = acknowledged.length - 1;
-    await interrupt(/Attached the new volumes/, "SIGKILL");
-    await interrupt(/Caddy now runs/, "SIGKILL");
+    await interrupt("Attached the new volumes", "SIGKILL");
+    await interrupt("Caddy now runs", "SIGKILL");
     for (const _ of ["finishes", "has nothing to do"])
       expect(await bed.sh("rimrock agent retire node1")).toContain("is retired");
     await expectAllRowsOn("node2");
