@@ -21,7 +21,8 @@ import { textHash } from "../../../worker/std/text-hash.ts";
 import { KERNEL_OPTIONS, machineOptions } from "../../support/emulation.ts";
 import { guestCache, guestKernel } from "../containerizer/virtual-machine.ts";
 
-const PACKAGES = "systemd,systemd-sysv,curl,util-linux,procps";
+/** The guest gets a copy of this Node, and Node 26 needs libatomic. */
+const PACKAGES = "systemd,systemd-sysv,curl,util-linux,procps,libatomic1";
 const DISK = "3G";
 /** The modules that the kernel needs to find its disk, in dependency order. Some are built in. */
 const MODULES = [
