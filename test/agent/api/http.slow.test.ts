@@ -406,7 +406,7 @@ describe("the API shows", () => {
     await set(2, 60e9);
     expect(await level()).toBe(2);
     await ask(port, "/flags?jsonp=x");
-    expect(started.log()).toMatch(/GET \/flags request_id=[\w-]+\n/);
+    await expect.poll(started.log).toMatch(/GET \/flags request_id=[\w-]+\n/);
     const toggle = async (query: string) => await ask(port, `/logging/toggle${query}`);
     expect((await toggle("")).body.toString()).toBe("2\n");
     expect((await toggle("?level=3")).status).toBe(400);

@@ -94,7 +94,9 @@ describe.skipIf(cgroups.missing)(cgroups.title("an agent run as root without opt
     const workDirectory = temporaryDirectory();
     const agent = await startAgent(["--master", master.url, "--work-dir", workDirectory]);
     await master.until("the agent registers", () => master.registrations[0]);
-    expect(agent.log()).toContain("containerizer cgroups, because the agent runs as root; API at");
+    await expect
+      .poll(agent.log)
+      .toContain("containerizer cgroups, because the agent runs as root; API at");
     master.run("t1", "test $$ -lt 100 && exit 3");
     const { message } = await master.state("t1", "TASK_FAILED");
     expect(message).toBe("Command exited with status 3");

@@ -32,6 +32,6 @@ test("an agent out of descriptors loses no end, fails what it cannot launch, and
   expect((await master.state("before", "TASK_FAILED")).message).toMatch(/exited with status 5/);
   master.run("after", "true");
   await master.state("after", "TASK_FINISHED");
-  expect(agent.log()).toMatch(/EMFILE/);
+  await expect.poll(agent.log).toMatch(/EMFILE/);
   expect(agent.child.exitCode).toBe(null);
 });

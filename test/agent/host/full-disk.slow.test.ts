@@ -217,7 +217,7 @@ describe.skipIf(root.missing)(root.title("an agent on a full disk"), () => {
     fill(workDirectory);
     const next = await startAgent(args);
     await master.until("it registers", () => master.registrations[1]);
-    expect(next.log()).toMatch(/recovered 1 tasks, 1 still running/);
+    await expect.poll(next.log).toMatch(/recovered 1 tasks, 1 still running/);
     writeFileSync(gate, "");
     expect((await master.state("t1", "TASK_FAILED")).message).toMatch(/exited with status 4/);
   });
@@ -234,7 +234,7 @@ describe.skipIf(root.missing)(root.title("an agent on a full disk"), () => {
     fillWithFiles(workDirectory);
     const next = await startAgent([...args, "--gc-delay", "1ms"]);
     await master.until("it registers", () => master.registrations[1]);
-    expect(next.log()).toMatch(/recovered \d+ tasks, 1 still running/);
+    await expect.poll(next.log).toMatch(/recovered \d+ tasks, 1 still running/);
     const runs = join(workDirectory, "slaves/test-S0/frameworks/f1/executors/old");
     await master.until("the old one goes", () => !existsSync(runs) || undefined);
     writeFileSync(gate, "");
@@ -281,7 +281,7 @@ describe.skipIf(root.missing)(root.title("an agent on a full disk"), () => {
         () => /TASK_(FINISHED|FAILED)/.test(master.statesOf(`big${at}`).at(-1) ?? "") || undefined,
       );
     }
-    expect(agent.log()).toMatch(/disk space is available again/);
+    await expect.poll(agent.log).toMatch(/disk space is available again/);
     await master.until("it is well again", () => isWell(master));
     expect(master.statesOf("t1")).toEqual(["TASK_STARTING", "TASK_RUNNING"]);
     const lines = readFileSync(ran, "utf8").trim().split("\n");

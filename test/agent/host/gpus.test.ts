@@ -29,9 +29,11 @@ describe.skipIf(cgroups.missing)(cgroups.title("an agent whose nvidia-smi fails"
     await master.until("the agent registers", () => master.registrations[0]);
     const { resources = [] } = master.registrations[0]?.agent_info ?? {};
     expect(resources.map(({ name }) => name)).not.toContain("gpus");
-    expect(agent.log()).toContain(
-      "nvidia-smi failed (no driver); check the NVIDIA driver; this agent is starting without GPUs",
-    );
+    await expect
+      .poll(agent.log)
+      .toContain(
+        "nvidia-smi failed (no driver); check the NVIDIA driver; this agent is starting without GPUs",
+      );
   });
 
   test.each([

@@ -340,7 +340,7 @@ describe.skipIf(cni.missing)(cni.title("a container in CNI networks"), { timeout
       "Cannot join the network 'spied': the CNI plugin spy failed: no route; to the moon",
     );
     await expect.poll(lab.leftovers, { timeout: 60_000 }).toEqual([]);
-    expect(agent.log()).toContain("as ADD and DEL both failed");
+    await expect.poll(agent.log).toContain("as ADD and DEL both failed");
   });
 
   test("is launched again after a SIGKILL during ADD, once the dead agent's plugin has ended", async () => {

@@ -80,7 +80,9 @@ async function outage({ master, workDirectory, agent, tasks, ...scene }: Scene):
   await started(2);
   touch("crash");
   await started(3);
-  expect(agent.log()).toMatch(/restarting task .* not responding: Command exited with status 1/);
+  await expect
+    .poll(agent.log)
+    .toMatch(/restarting task .* not responding: Command exited with status 1/);
   agent.child.kill("SIGKILL");
   await agent.ended;
   touch("crash");
