@@ -8,6 +8,7 @@ import { basename, sep } from "node:path";
 import type { ArchiveEntry, EarlierFile } from "../../worker/protocol/files/project-files.ts";
 import type { RunFile } from "../../worker/protocol/runs/runs.ts";
 import { assert } from "../../worker/std/assert.ts";
+import { groupBy } from "../../worker/std/groups.ts";
 import { isWithin } from "../../worker/std/paths.ts";
 import { ok, type Result } from "../../worker/std/result.ts";
 import { inputsOf, PLACEHOLDER, parentOf } from "../containerizer/images/file-kinds.ts";
@@ -46,6 +47,7 @@ export interface Choosing extends LocalFolder {
 /**
  * Paths of files, as in an archive. `send` adds or replaces: the volume's files are unknown.
  * `leave` is missing here, and stays. `skip` differs from what was sent, and includes `databases`.
+ * `spare` has the folders in which `send` removes nothing.
  */
 export type FileChanges = {
   readonly [Action in
@@ -55,6 +57,7 @@ export type FileChanges = {
     | "replace"
     | "remove"
     | "leave"
+    | "spare"
     | "skip"
     | "databases"]?: readonly string[];
 };
@@ -99,7 +102,7 @@ export function chooseFiles(choosing: Choosing): Result<Chosen, string> {
     const isRequired = file.git !== "IGNORED" || file.synced !== undefined || undefined;
     return { ...entry, isTracked, isIgnored: true, isRequired };
   });
-  const { leave, ...history } = historyOf({ before, isNew }, sorted, listed.value.omitted);
+  const { leave, spare, ...history } = historyOf({ before, isNew }, sorted, listed.value.omitted);
   const files = {
     // A mounted file of data must exist in the volume, if only empty.
     entries: entries.length > 0 ? entries : [EMPTY_FILE],
@@ -114,7 +117,7 @@ export function chooseFiles(choosing: Choosing): Result<Chosen, string> {
     databases: skip.filter((it) => databases.has(it) || found.get(it)?.isFolder),
   };
   const remove = history.deleted?.filter((it) => stored.get(it)?.isTracked) ?? [];
-  const changes = { ...changesOf(files, before, "VOLUME"), remove, ...notes };
+  const changes = { ...changesOf(files, before, "VOLUME"), remove, spare, ...notes };
   // Unless the volume learns of that, a clone without the file would remove it.
   const isUntracked = ({ path, isTracked }: ArchiveEntry) =>
     isTracked && found.has(path) && !inputs.has(path);
@@ -161,6 +164,7 @@ function sort({ entries, isCheckout }: Tree, choosing: Choosing): Sorted {
 interface Handed extends Pick<Listing, "omitted" | "deleted"> {
   readonly earlier: readonly EarlierFile[];
   readonly leave: readonly string[];
+  readonly spare: readonly string[];
 }
 
 /** What becomes of the files that were sent before, and that are not inputs now. */
@@ -189,8 +193,8 @@ function historyOf(
       omitted.add(path);
   }
   // Without the last archive, any local data may have been tracked when it was sent.
-  for (const path of before || isNew ? [] : found.keys())
-    if (!inputs.has(path) && inputs.has(parentOf(path))) omitted.add(path);
+  const { files, spare } = before || isNew ? { files: [], spare: [] } : localData(sorted);
+  for (const path of [...files, ...spare]) omitted.add(path);
   const handed = [...earlier.values()].flatMap(([path, stamp, isMissing]): EarlierFile[] => {
     if (!isGone(path)) return inputs.has(path) ? [] : [[path, stamp]];
     // A clone lacks whole folders of data, which is not a deletion.
@@ -199,7 +203,29 @@ function historyOf(
     return [[path, stamp, true]];
   });
   const removes = isCheckout && !left.has("");
-  return { omitted: [...omitted], earlier: handed, deleted: removes ? deleted : undefined, leave };
+  const history = { earlier: handed, deleted: removes ? deleted : undefined };
+  return { omitted: [...omitted], ...history, leave, spare };
+}
+
+/** Limits how much the paths of local data add to an archive. */
+const LISTED_DATA_MAX = 1_000;
+
+/**
+ * Omitting a folder would also keep the files that were deleted from it, so the data is listed file
+ * by file. If that is too much, the largest folders are in `spare` instead.
+ */
+function localData({ found, inputs }: Sorted): { files: string[]; spare: string[] } {
+  const topOf = (path: string): string =>
+    inputs.has(parentOf(path)) ? path : topOf(parentOf(path));
+  const data = [...found.values()].flatMap(({ path, isFolder }) =>
+    isFolder || path === "" || inputs.has(path) ? [] : path,
+  );
+  const [files, spare]: [string[], string[]] = [[], []];
+  for (const [top, paths] of [...groupBy(data, topOf)].sort((a, b) => a[1].length - b[1].length)) {
+    if (paths.length > 1 && files.length + paths.length > LISTED_DATA_MAX) spare.push(top);
+    else files.push(...paths);
+  }
+  return { files, spare };
 }
 
 /** The local data that differs from what was sent. With `sinceMs`, `earlier` may lack some. */

@@ -228,8 +228,12 @@ export function reportFileChanges(context: LocalContext, { mounts, project }: Fa
       if (paths.length === 0) return [];
       return [`  ${text} ${formatCount(paths.length, "file")}:`, ...listed(paths, max)];
     });
-    if (changes.send?.length && files?.deleted)
-      lines.push("  remove what git tracked at an earlier apply, if it is gone here");
+    if (changes.send && files?.deleted && files.entries[0]?.content === "folder") {
+      const spared = (changes.spare ?? []).map((it) => join(path, it));
+      const except = spared.length > 0 ? ", except in these folders of data:" : "";
+      lines.push(`  remove what git tracked at an earlier apply, if it is gone here${except}`);
+      lines.push(...listed(spared, 10));
+    }
     if (needsNewAgent)
       lines.push("  An agent of 0.2.0 or earlier may keep them until it is upgraded.");
     if (changes.leave?.length)

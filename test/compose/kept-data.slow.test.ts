@@ -1,4 +1,5 @@
 /** Which image a Compose service gets, and where its data is kept. */
+import { execFileSync } from "node:child_process";
 import { chmodSync, mkdirSync, rmSync, symlinkSync, truncateSync } from "node:fs";
 import { describe, expect, test, vi } from "vitest";
 import { volumeNameOf } from "../../agent/compose/project-tree.ts";
@@ -98,6 +99,20 @@ describe.skipIf(compose.missing)(compose.title("a Compose project's relative pat
     );
     expect((await apply()).err).toContain("x-rimrock: {sync: [data/rows]}");
     expect(atob((await stored("web")).fetch[0].uri.split(",")[1])).not.toContain('"path":"/rows"');
+  });
+
+  test("have a plan that names the folders in which a kept volume loses nothing", async () => {
+    const files = { "data/a.ini": "1", "data/small/a": "", "data/small/b": "" };
+    const { apply, run, write, folder } = await open(web("volumes: [./data:/data]"), files);
+    execFileSync("sh", ["-ec", "git init -q; git add data/a.ini"], { cwd: folder });
+    await apply();
+    await run("service delete /shop/web --keep-volumes -y");
+    const plan = async () => (await apply("--plan")).err.replace(/\s+/g, " ");
+    const removal = "remove what git tracked at an earlier apply, if it is gone here";
+    expect(await plan()).toMatch(new RegExp(`${removal}(?!,)`));
+    mkdirSync(`${folder}/data/big`);
+    for (let name = 0; name < 1_000; name++) write(`data/big/${name}`, "");
+    expect(await plan()).toContain(`${removal}, except in these folders of data: data/big `);
   });
 
   test("seed only the first start, and leave the definition at the next update", async () => {

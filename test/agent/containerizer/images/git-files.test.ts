@@ -311,6 +311,56 @@ test("a file that git has stopped tracking survives an apply under another name"
   expect(read()).toEqual({ "a.ini": "2", "config.php": "real" });
 });
 
+test.for([
+  ["is empty now", {}],
+  ["has only local data now", { "conf.d/own.conf": "1", "conf.d/more/own.conf": "1" }],
+])("an apply under another name removes a deleted file whose folder %s", async ([, data]) => {
+  const { apply, edit, read, sh } = open({ "a.ini": "1", "conf.d/old.conf": "1", ...data });
+  sh("git init -q; git add data/a.ini data/conf.d/old.conf");
+  await apply();
+  edit({ "conf.d/old.conf": null });
+  expect(await apply({ previous: undefined })).toMatchObject({ removed: ["/conf.d/old.conf"] });
+  expect(read()).toEqual({ "a.ini": "1", ...data });
+});
+
+test("a folder that git has stopped tracking survives an apply under another name", async () => {
+  const files = { "a.ini": "1", "conf.d/own.conf": "1", "conf.d/more/own.conf": "1" };
+  const { apply, edit, read, sh, commit } = open(files);
+  commit();
+  await apply();
+  sh("git rm -qrf --cached data/conf.d");
+  await apply({ previous: undefined });
+  expect(read()).toEqual(files);
+  edit({ "conf.d": null, "a.ini": "2" });
+  await apply();
+  expect(read()).toEqual({ ...files, "a.ini": "2" });
+});
+
+test("a tenant's clone does not remove what git has stopped tracking", async () => {
+  const { apply, edit, read, sh, commit } = open({ "a.ini": "1", "conf.d/own.conf": "1" });
+  const asTenant = { previous: { file: { name: "" } } };
+  commit();
+  await apply();
+  sh("git rm -qrf --cached data/conf.d");
+  await apply(asTenant);
+  edit({ "conf.d": null, "a.ini": "2" });
+  await apply(asTenant);
+  expect(read()).toEqual({ "a.ini": "2", "conf.d/own.conf": "1" });
+});
+
+test("an apply under another name spares a large folder of data, and names it", async () => {
+  const tree = open({ "a.ini": "1", "big/own": "1", "big/old": "1", "small/old": "1" });
+  tree.commit();
+  await tree.apply();
+  tree.sh("git rm -qf data/big/old data/small/old; git rm -q --cached data/big/own");
+  const many = Array.from({ length: 1_000 }, (_, at) => `big/${at}`);
+  tree.edit({ ...all(many, ""), "small/x": "", "small/y": "" });
+  const result = await tree.apply({ previous: undefined });
+  expect(result).toMatchObject({ removed: ["/small/old"], spare: ["/big"] });
+  expect(tree.read()).toEqual({ "a.ini": "1", "big/own": "1", "big/old": "1" });
+  expect((await lastIndex(tree)).kept.sort()).toEqual(["", "/big", "/small/x", "/small/y"]);
+});
+
 test("an export without git does not replace what a checkout sent as data", async () => {
   const { apply, edit, read, sh } = open({ "a.ini": "1", "config.php": "real" });
   sh("git init -q; git add data/a.ini");
