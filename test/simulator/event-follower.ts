@@ -9,6 +9,9 @@ import { ServerEvents } from "../records/server-events.ts";
 import type { FaultyPlane } from "./faulty-plane.ts";
 import type { World } from "./world.ts";
 
+/** An alert is not a change of state, and may follow the removal of its subject. */
+const ALERT = /^(?:agent|framework)\.(?:down|up|starved|served|fault_\w+)$/;
+
 export class EventFollower {
   readonly #world: World;
   readonly #plane: FaultyPlane;
@@ -71,7 +74,7 @@ function replay(events: readonly ClusterEvent[]): string[] {
   const states = new Map<unknown, string>();
   for (const event of events) {
     const record = event.task ?? event.agent ?? event.framework;
-    if (record === undefined) continue;
+    if (record === undefined || ALERT.test(event.type)) continue;
     const key = "task" in event ? event.task.run : record.id;
     if (!/completed|removed|agent.gone/.test(event.type)) states.set(key, record.state);
     else if (!states.delete(key)) return [`a second ${event.type} of ${key}`];

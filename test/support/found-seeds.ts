@@ -95,6 +95,8 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 108, bug: "a plan advised renaming a volume that had been renamed again" },
     { seed: 142, bug: "a renamed project's plan omitted a volume that is mounted inside another" },
     { seed: 301, bug: "local data beside a tracked placeholder restarted a service" },
+    { seed: 423377852, bug: "after a rename, a deleted file stayed because its folder was empty" },
+    { seed: 423377864, bug: "the same after the service was deleted, and its volumes were kept" },
   ],
   "test/simulator/data/data.slow.test.ts": [
     { seed: 84432455, bug: "status omitted a recent deployment that needs an operator" },
@@ -467,6 +469,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 5053,
       bug: "the checker expected the agent to report a launch that the master dropped",
     },
+    { seed: 423376848, bug: "the checker took an alert for the return of a removed framework" },
   ],
   "test/simulator/jobs.slow.test.ts": [
     { seed: 7100027, bug: "a reload reordered the runs of a job" },
