@@ -161,7 +161,7 @@ function sort({ entries, isCheckout }: Tree, choosing: Choosing): Sorted {
   return { ...inputsOf(files, { top, isCheckout }), found, isCheckout };
 }
 
-interface Handed extends Pick<Listing, "omitted" | "deleted"> {
+interface Handed extends Pick<Listing, "omitted" | "deleted" | "untracked"> {
   readonly earlier: readonly EarlierFile[];
   readonly leave: readonly string[];
   readonly spare: readonly string[];
@@ -194,7 +194,8 @@ function historyOf(
   }
   // Without the last archive, any local data may have been tracked when it was sent.
   const { files, spare } = before || isNew ? { files: [], spare: [] } : localData(sorted);
-  for (const path of [...files, ...spare]) omitted.add(path);
+  const untracked = [...files, ...spare];
+  for (const path of untracked) omitted.add(path);
   const handed = [...earlier.values()].flatMap(([path, stamp, isMissing]): EarlierFile[] => {
     if (!isGone(path)) return inputs.has(path) ? [] : [[path, stamp]];
     // A clone lacks whole folders of data, which is not a deletion.
@@ -203,12 +204,18 @@ function historyOf(
     return [[path, stamp, true]];
   });
   const removes = isCheckout && !left.has("");
-  const history = { earlier: handed, deleted: removes ? deleted : undefined };
-  return { omitted: [...omitted], ...history, leave, spare };
+  return {
+    omitted: [...omitted],
+    earlier: handed,
+    deleted: removes ? deleted : undefined,
+    untracked: untracked.length > 0 ? untracked : undefined,
+    leave,
+    spare,
+  };
 }
 
 /** Limits how much the paths of local data add to an archive. */
-const LISTED_DATA_MAX = 1_000;
+const LISTED_DATA_MAX = 500;
 
 /**
  * Omitting a folder would also keep the files that were deleted from it, so the data is listed file

@@ -102,6 +102,7 @@ export function parseIndex(line: Buffer, top: string): Index {
     earlier: index.earlier === undefined ? undefined : listOf(index.earlier).filter(isEarlierFile),
     deleted: index.deleted === undefined ? undefined : strings(index.deleted),
     isPartial: index.isPartial === true || undefined,
+    untracked: index.untracked === undefined ? undefined : strings(index.untracked),
   };
 }
 

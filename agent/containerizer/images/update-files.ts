@@ -119,7 +119,7 @@ export async function updateFiles(archive: ProjectArchive, update: Update): Prom
     if (version === undefined) return { conflicts, removed: [] };
     const changed = deleted.filter((path) => statAt(volume, path)?.isFile());
     for (const path of deleted) sent.delete(path);
-    forgetTracking(sent, keptBy(archive, subPath).filter(isDue));
+    forgetTracking(sent, untrackedIn(archive, sent, subPath).filter(isDue));
     const isEarlier = (archive.earlier ?? archive.deleted) === undefined;
     const kept = missing.filter(([, it]) => isEarlier && it.kind === "INPUT" && !it.isIgnored);
     // The mark keeps a later update from reporting it again.
@@ -144,15 +144,17 @@ export async function updateFiles(archive: ProjectArchive, update: Update): Prom
   }
 }
 
-/** The paths in the volume at and below which the archive removes nothing. */
-function keptBy({ omitted, earlier = [] }: ProjectArchive, subPath: string): string[] {
-  return [...omitted, ...earlier.map(([path]) => path)].map((it) => subPath + it);
+/** The files that were sent before, and that the project now treats as data. */
+function untrackedIn(
+  { earlier = [], untracked = [] }: ProjectArchive,
+  sent: ReadonlyMap<string, Sent>,
+  subPath: string,
+): string[] {
+  const data = new Set([...earlier.map(([path]) => path), ...untracked].map((it) => subPath + it));
+  return [...sent.keys()].filter((path) => isAtOrBelow(path, data));
 }
 
-/**
- * Git may no longer track these files, so no later archive may remove them. The files below an
- * omitted folder stay tracked, because another mount may send them.
- */
+/** Git no longer tracks these files, so no later archive may remove them. */
 function forgetTracking(sent: Map<string, Sent>, paths: readonly string[]): void {
   for (const path of paths) {
     const before = sent.get(path);
@@ -193,12 +195,12 @@ function unwrittenData(
 
 /** The input files that were sent before, and that the project no longer has. */
 function missingFrom(
-  archive: ProjectArchive,
+  { entries, omitted, earlier = [] }: ProjectArchive,
   sent: ReadonlyMap<string, Sent>,
   subPath: string,
 ): (readonly [string, Sent])[] {
-  const wanted = new Set(archive.entries.map((it) => subPath + it.path));
-  const kept = new Set(keptBy(archive, subPath));
+  const wanted = new Set(entries.map((it) => subPath + it.path));
+  const kept = new Set([...omitted, ...earlier.map(([path]) => path)].map((it) => subPath + it));
   return [...sent].filter(([path, { content, kind }]) => {
     const isGone = isWithin(path, subPath) && !wanted.has(path) && !isAtOrBelow(path, kept);
     return isGone && kind !== "DATA" && content !== "folder";

@@ -45,6 +45,8 @@ export interface History {
   readonly deleted?: readonly string[];
   /** The volume may have got files that `earlier` lacks, as from an earlier release. */
   readonly isPartial?: true;
+  /** The local files and folders of data, if the last archive was unknown. Not handed on. */
+  readonly untracked?: readonly string[];
 }
 
 /** `stamp` stands for the content. `isMissing`: a plan has said that the project lacks the file. */

@@ -336,16 +336,32 @@ test("a folder that git has stopped tracking survives an apply under another nam
   expect(read()).toEqual({ ...files, "a.ini": "2" });
 });
 
-test("a tenant's clone does not remove what git has stopped tracking", async () => {
-  const { apply, edit, read, sh, commit } = open({ "a.ini": "1", "conf.d/own.conf": "1" });
-  const asTenant = { previous: { file: { name: "" } } };
+/** A tenant cannot read the index of an uploaded archive. */
+const AS_TENANT = { previous: { file: { name: "" } } };
+
+test.for([0, 1_000])(
+  "a tenant's clone does not remove what git has stopped tracking, beside %d files of data",
+  async (count) => {
+    const { apply, edit, read, sh, commit } = open({ "a.ini": "1", "conf.d/own.conf": "1" });
+    commit();
+    await apply();
+    sh("git rm -qrf --cached data/conf.d");
+    edit(Object.fromEntries(Array.from({ length: count }, (_, at) => [`conf.d/${at}`, ""])));
+    await apply(AS_TENANT);
+    edit({ "conf.d": null, "a.ini": "2" });
+    await apply(AS_TENANT);
+    expect(read()).toEqual({ "a.ini": "2", "conf.d/own.conf": "1" });
+  },
+);
+
+test("a tenant can remove a file that another mount has covered", async () => {
+  const { apply, edit, read, commit, source } = open({ "a.ini": "1", "b.ini": "1" });
   commit();
   await apply();
-  sh("git rm -qrf --cached data/conf.d");
-  await apply(asTenant);
-  edit({ "conf.d": null, "a.ini": "2" });
-  await apply(asTenant);
-  expect(read()).toEqual({ "a.ini": "2", "conf.d/own.conf": "1" });
+  await apply({ ...AS_TENANT, skipped: [join(source, "b.ini")] });
+  edit({ "b.ini": null });
+  await apply(AS_TENANT);
+  expect(read()).toEqual({ "a.ini": "1" });
 });
 
 test("an apply under another name spares a large folder of data, and names it", async () => {
