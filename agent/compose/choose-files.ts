@@ -197,7 +197,8 @@ function historyOf(
   const untracked = [...files, ...spare];
   for (const path of untracked) omitted.add(path);
   const handed = [...earlier.values()].flatMap(([path, stamp, isMissing]): EarlierFile[] => {
-    if (!isGone(path)) return inputs.has(path) ? [] : [[path, stamp]];
+    if (inputs.has(path)) return [];
+    if (!isGone(path)) return [[path, stamp]];
     // A clone lacks whole folders of data, which is not a deletion.
     if (!isMissing && !found.has(parentOf(path)) && !omitted.has(path)) return [[path, stamp]];
     if (!isMissing) leave.push(path);

@@ -364,6 +364,19 @@ test("a tenant can remove a file that another mount has covered", async () => {
   expect(read()).toEqual({ "a.ini": "1" });
 });
 
+test("a deleted file is removed from a tracked folder that has replaced a file of data", async () => {
+  const { apply, edit, read, sh, commit } = open({ "a.ini": "1", x: "data" });
+  sh("git init -q; git add data/a.ini");
+  await apply();
+  edit({ x: null });
+  edit({ "x/a": "1", "x/b": "1" });
+  commit();
+  expect(await apply()).toMatchObject({ add: ["/x/a", "/x/b"], leave: [] });
+  edit({ "x/a": null });
+  expect(await apply()).toMatchObject({ remove: ["/x/a"], removed: ["/x/a"] });
+  expect(read()).toEqual({ "a.ini": "1", "x/b": "1" });
+});
+
 test("an apply under another name spares a large folder of data, and names it", async () => {
   const tree = open({ "a.ini": "1", "big/own": "1", "big/old": "1", "small/old": "1" });
   tree.commit();
