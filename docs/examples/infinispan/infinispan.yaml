@@ -13,6 +13,7 @@ command: |
   # The others need up to a minute to notice a lost coordinator. A replacement that starts earlier
   # may form its own cluster, and miss the cache definitions.
   [ -z "$RIMROCK_MEMBER_REPLACES" ] || sleep 75
+  mkdir -p lib # The server does not start without its folder for extensions.
   exec java -Xmx256m -XX:+ExitOnOutOfMemoryError -Djava.util.logging.manager=org.infinispan.server.loader.LogManager \
     -Djgroups.dns.query=infinispan.marathon.mesos \
     -Djgroups.bind.address=$RIMROCK_MEMBER_NAME -Djgroups.bind.port=31800 -Djgroups.fd.port-offset=1 \

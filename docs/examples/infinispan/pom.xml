@@ -7,13 +7,7 @@
     <dependency>
       <groupId>org.infinispan</groupId>
       <artifactId>infinispan-server-runtime</artifactId>
-      <version>15.2.6.Final</version>
-    </dependency>
-    <dependency>
-      <groupId>org.infinispan</groupId>
-      <artifactId>infinispan-server-runtime</artifactId>
-      <version>15.2.6.Final</version>
-      <classifier>loader</classifier>
+      <version>16.0.7</version>
     </dependency>
   </dependencies>
 </project>

@@ -1,4 +1,4 @@
-<infinispan xmlns="urn:infinispan:config:15.2">
+<infinispan xmlns="urn:infinispan:config:16.0">
   <jgroups>
     <!-- Despite its name, the base stack needs only a DNS name that lists the members. -->
     <stack name="dns" extends="kubernetes">
@@ -10,7 +10,7 @@
   <cache-container name="default" statistics="true">
     <transport cluster="infinispan" stack="dns" node-name="${env.RIMROCK_MEMBER_NAME}"/>
   </cache-container>
-  <server xmlns="urn:infinispan:server:15.2">
+  <server xmlns="urn:infinispan:server:16.0">
     <interfaces>
       <interface name="public"><inet-address value="${env.RIMROCK_MEMBER_NAME}"/></interface>
     </interfaces>
