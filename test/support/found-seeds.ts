@@ -22,6 +22,9 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 624494343, bug: "a step with a range of nodes had it although it did not fit" },
     { seed: 181956777, bug: "the comparison let Slurm spread an array's last task over two nodes" },
   ],
+  "test/core/allocator/same-as-reference.test.ts": [
+    { seed: 428616127, bug: "lent room that an offer had freed was not offered" },
+  ],
   "test/core/claim/at-random.slow.test.ts": [
     { seed: 624494324, bug: "a restart ended a gang's turn, and with it its expected start" },
     { seed: 7023, bug: "a client's second claim kept displacing what blocked its first" },

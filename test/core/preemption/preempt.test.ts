@@ -89,6 +89,24 @@ test.each<[string, (cluster: Cluster) => void]>([
   expect(cluster.kills()).toEqual([]);
 });
 
+test("lent room is offered once earlier offers put preemptible work above its guarantee", () => {
+  const cluster = new Cluster([], []);
+  cluster.say("teardown batch");
+  cluster.say("teardown prod");
+  cluster.preemptible("eng/batch", 30);
+  cluster.say("framework spare --roles=eng/batch");
+  cluster.launch(cluster.offers("spare")[0], [{ cpus: 2 }]);
+  cluster.call("spare", { type: "SUPPRESS" });
+  for (const offer of cluster.offers("spare")) cluster.decline(offer);
+  cluster.quota("eng", "guarantees", 2);
+  cluster.lend("ops", 5);
+  cluster.say("tick 5s");
+  cluster.say("framework web --roles=eng/web");
+  cluster.say("tick 5s");
+  // Of 6 free CPUs, 3 must stay free: the preemptible task covers the other 2 that are lent.
+  expect(cluster.offers("web").reduce((sum, it) => sum + cpusIn(it), 0)).toBe(3);
+});
+
 test("a higher priority preempts, also endless tasks, but only for a complete plan", () => {
   const cluster = new Cluster([{ cpus: 4, endless: true }], [{ cpus: 4, endless: true }]);
   cluster.quota("batch", "guarantees", 4);

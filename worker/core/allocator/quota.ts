@@ -232,8 +232,7 @@ export class QuotaLedger {
   /** What is free beyond the headroom that the role must leave. Default: it cannot borrow. */
   surplusOf(kind: number, role?: string): number {
     if (role !== undefined && this.#borrows(role)) return this.widestSurplusOf(kind);
-    const covered = Math.min(this.#lent[kind] ?? 0, this.#reclaimable[kind] ?? 0);
-    return this.#freeBeyond(kind, this.headroomOf(kind) - covered);
+    return this.#freeBeyond(kind, this.headroomOf(kind) - this.#covered(kind));
   }
 
   /** The surplus of a role that borrows, if there is any such role. No role has more. */
@@ -252,6 +251,12 @@ export class QuotaLedger {
     const left = Math.max(0, (this.#reclaimable[kind] ?? 0) - freed.thousandths);
     const covered = Math.min(this.#lent[kind] ?? 0, left);
     return this.#freeBeyond(kind, this.headroomOf(kind) - covered) + freed.thousandths;
+  }
+
+  /** The sum over all kinds of the lent headroom that the role may use without borrowing it. */
+  coveredFor(role: string): number {
+    if (this.#borrowers.size === 0 || this.#borrows(role)) return 0;
+    return this.#lent.reduce((sum, _, kind) => sum + this.#covered(kind), 0);
   }
 
   /** How much the role can reserve without keeping what another role has lent. */
@@ -293,6 +298,11 @@ export class QuotaLedger {
 
   isShortOfHeadroom(): boolean {
     return this.#headroom.some((_, kind) => this.surplusOf(kind) < 0);
+  }
+
+  /** The lent headroom that need not be free, because its lenders can preempt that much. */
+  #covered(kind: number): number {
+    return Math.min(this.#lent[kind] ?? 0, this.#reclaimable[kind] ?? 0);
   }
 
   #freeBeyond(kind: number, headroom: number): number {
