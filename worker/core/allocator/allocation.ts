@@ -323,11 +323,11 @@ export class Allocation implements Allocator {
     const counted = this.counted(holder);
     this.#countRoom(agentId, resources, sign);
     if (table !== "hold") this.#engine?.sorter.count(counted, sign);
-    const quota = this.#quota;
-    const covered = table === "offer" ? quota?.coveredFor(role) : undefined;
-    quota?.countHeld(role, counted.resources, sign);
+    const covered = table === "offer" && sign > 0 ? this.#quota?.coveredFor(role) : undefined;
+    this.#quota?.countHeld(role, counted.resources, sign);
     // An offer can put its team's preemptible work above the guarantee, which frees lent headroom.
-    if (quota && covered !== undefined && quota.coveredFor(role) > covered) this.queue.noteFreed();
+    if (covered && this.#quota?.coveredFor(role)?.some((now, kind) => now > (covered[kind] ?? 0)))
+      this.queue.noteFreed();
     if (table === "offer") this.queue.countOffer(frameworkId, sign);
     else if (table !== "hold")
       this.#roleUse?.countRunning(

@@ -253,10 +253,10 @@ export class QuotaLedger {
     return this.#freeBeyond(kind, this.headroomOf(kind) - covered) + freed.thousandths;
   }
 
-  /** The sum over all kinds of the lent headroom that the role may use without borrowing it. */
-  coveredFor(role: string): number {
-    if (this.#borrowers.size === 0 || this.#borrows(role)) return 0;
-    return this.#lent.reduce((sum, _, kind) => sum + this.#covered(kind), 0);
+  /** By kind, the lent headroom that the role may use without borrowing, if that can be any. */
+  coveredFor(role: string): readonly number[] | undefined {
+    if (this.#borrowers.size === 0 || this.#borrows(role)) return undefined;
+    return this.#lent.map((_, kind) => this.#covered(kind));
   }
 
   /** How much the role can reserve without keeping what another role has lent. */
