@@ -170,3 +170,21 @@ test.each([
     if (isKnown) expect(starts("first")).toEqual([10]);
   },
 );
+
+test.each([
+  ["all its holds move", false],
+  ["the master restarts", true],
+])("a gang keeps its expected start beside its team's backfill when %s", async (_, restarts) => {
+  const { site, submit, wait, starts, shown } = await startSite(5);
+  // With "short", the team uses as much as "first" needs, which would end its precedence.
+  await submit("long", 2, 30, { role: "ours" });
+  await submit("early", 3, 10, { role: "theirs", timeLimitSeconds: 3_600 });
+  await submit("first", 3, 10, { role: "ours" });
+  await submit("rival", 3, 100, { role: "theirs" });
+  await submit("short", 1, 5, { role: "ours" });
+  await wait(restarts ? 12 : 1);
+  expect(await shown("first")).toBeDefined();
+  if (restarts) await site.cluster.restartMaster();
+  await wait(16);
+  expect(starts("short", "first")).toEqual([10, 15]);
+});

@@ -347,7 +347,11 @@ export function placeClaim(
   if (places.length > 0 && !state.claims.starts.has(fitter.key))
     state.claims.starts.set(fitter.key, undefined);
   state.claims.holdsChanged(fitter.key);
-  updatePlan(state, claim, { obstacle: undefined, stalledMs: turn.nowMs + STALL_MS });
+  updatePlan(state, claim, {
+    obstacle: undefined,
+    stalledMs: turn.nowMs + STALL_MS,
+    ...(holds.length === 0 && { plannedMs: turn.nowMs }),
+  });
   return undefined;
 }
 

@@ -219,17 +219,17 @@ export function noteRepeat(state: MasterState, claim: ClaimRow): void {
  * Whether the claim stands for one run whose start may have been shown. What its client launches
  * meanwhile is other work, such as backfill, which must not cost it that start.
  */
-function hasKnownStart(
-  { state: { claims, index, tables }, nowMs }: Turn,
-  claim: ClaimRow,
-): boolean {
+function hasKnownStart({ state: { claims, tables }, nowMs }: Turn, claim: ClaimRow): boolean {
   const key = keyOf.claim(claim);
+  // The age of its holds would not tell, because all of them can move when tasks end early.
+  const isNewPlan = nowMs <= (tables.plan.get(key)?.plannedMs ?? nowMs) + REVIEW_INTERVAL_MS;
+  const isRestored = (claims.precedences.get(key)?.number ?? Infinity) <= claims.lastRestoredNumber;
   return (
-    claims.starts.get(key) !== undefined &&
-    askedOf(claim).most === unitOf(claim) &&
-    builtInOfPrincipal(tables.framework.get(claim.frameworkId)?.principal) !== undefined &&
     // A new plan may have got precedence only because the client's last launch was under way.
-    index.holdsOfClaim(key).some(({ placedMs }) => placedMs + REVIEW_INTERVAL_MS < nowMs)
+    // After a restart every plan is new, and its start has yet to be computed again.
+    (isNewPlan ? isRestored : claims.starts.get(key) !== undefined) &&
+    askedOf(claim).most === unitOf(claim) &&
+    builtInOfPrincipal(tables.framework.get(claim.frameworkId)?.principal) !== undefined
   );
 }
 

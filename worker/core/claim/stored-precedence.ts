@@ -23,6 +23,7 @@ export function restorePrecedence({ claims, tables }: MasterState): void {
     claims.precedences.set(key, { ...precedence, ahead: new Set(precedence.ahead) });
     claims.storedPrecedences.add(key);
     claims.lastPrecedenceNumber = precedence.number;
+    claims.lastRestoredNumber = precedence.number;
   }
 }
 

@@ -161,6 +161,8 @@ export class ClaimAgenda {
   /** By claim, in the order in which they got it. */
   precedences = new Map<string, Precedence>();
   lastPrecedenceNumber = 0;
+  /** Precedences up to this number were restored after a restart of the master. */
+  lastRestoredNumber: number = 0;
   /** Claims whose rows have their precedence. */
   storedPrecedences = new Set<string>();
 

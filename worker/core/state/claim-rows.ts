@@ -202,6 +202,8 @@ export interface PlanRow extends Row {
   readonly pausedMs?: number;
   /** While it holds: when to look for other agents, unless it makes progress first. */
   readonly stalledMs?: number;
+  /** When it last went from no holds to some. Moving them to other agents does not change this. */
+  readonly plannedMs?: number;
   /** When it may pass earlier claims again, and how often in a row that has launched nothing. */
   readonly nextPassMs?: number;
   readonly declinedPasses?: number;
