@@ -466,6 +466,10 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 28, bug: "a client's later claim stayed ahead of its first" },
     { seed: 53, bug: "a start was shown although an older precedence could return" },
     { seed: 106, bug: "a start was shown although a claim without room could go first" },
+    {
+      seed: 428616057,
+      bug: "a gang lost its precedence to its team's backfill when its holds moved",
+    },
   ],
   "test/simulator/simulator.slow.test.ts": [
     {
