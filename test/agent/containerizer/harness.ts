@@ -36,6 +36,8 @@ export interface Lab {
   readonly directory: string;
   readonly options: ContainerizerOptions;
   readonly containerizer: Containerizer;
+  /** Another containerizer of the lab's kind, which is closed when the lab ends. */
+  create(options: ContainerizerOptions): Containerizer;
 }
 
 /** A fresh containerizer, recovered from an empty state. Always destroys the containers it ran. */
@@ -45,12 +47,19 @@ export async function inLab(
 ): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), "rimrock-containerizer-"));
   const options = optionsIn(directory);
-  const lab = { kind, directory, options, containerizer: containerizers[kind].create(options) };
+  const created: Containerizer[] = [];
+  const create = (given: ContainerizerOptions): Containerizer => {
+    const containerizer = containerizers[kind].create(given);
+    created.push(containerizer);
+    return containerizer;
+  };
+  const lab = { kind, directory, options, containerizer: create(options), create };
   try {
     assert.deepEqual(await lab.containerizer.recover([]), { containers: [], orphans: [] });
     await check(lab);
   } finally {
-    lab.containerizer.close?.();
+    // Test files share a process, in which idle loggers and spares would pile up.
+    for (const containerizer of created) containerizer.close?.();
     await containerizers[kind].create(options).recover([]);
     // A process that is still exiting may write more files. The retries of `rmSync` miss those.
     await rm(directory, { recursive: true, force: true, maxRetries: 3 });

@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { describeLaunchError } from "../../../agent/containerizer/containerizer.ts";
-import { containerizers } from "../../../agent/containerizer/index.ts";
 import { findProgram } from "../../../agent/containerizer/supervisor/host-tools.ts";
 import { readProcess } from "../../../agent/containerizer/supervisor/process-table.ts";
 import { Templates } from "../../../agent/containerizer/supervisor/template.ts";
@@ -46,7 +45,7 @@ const openNamespaces = () =>
     .readdirSync("/proc/self/fd")
     .map((name) => ignoreErrors(() => fs.readlinkSync(`/proc/self/fd/${name}`)))
     .filter((target) => target?.startsWith("mnt:"));
-// Earlier test files in this process have containerizers that they never closed.
+// Earlier test files in this process may still hold namespaces.
 const ofOtherFiles = openNamespaces();
 const heldNamespaces = () => openNamespaces().filter((it) => !ofOtherFiles.includes(it));
 
@@ -141,15 +140,10 @@ describe.skipIf(need.missing)(need.title("containers from a template"), () => {
       const file = join(hostFolder(), "config/token");
       fs.mkdirSync(join(file, ".."));
       fs.writeFileSync(file, "secret\n");
-      const containerizer = containerizers.cgroups.create({ ...plain.options, ownFiles: [file] });
-      const lab = { ...plain, containerizer };
-      try {
-        await warmUp(lab);
-        replacements[how](file);
-        expect(await outputs(lab, `cat ${file} || echo denied`)).toEqual(["denied\n"]);
-      } finally {
-        containerizer.close();
-      }
+      const lab = { ...plain, containerizer: plain.create({ ...plain.options, ownFiles: [file] }) };
+      await warmUp(lab);
+      replacements[how](file);
+      expect(await outputs(lab, `cat ${file} || echo denied`)).toEqual(["denied\n"]);
     }),
   );
 

@@ -10,7 +10,6 @@ import {
   directoriesOf,
 } from "../../../../agent/containerizer/cgroups/hierarchy.ts";
 import { describeTermination } from "../../../../agent/containerizer/containerizer.ts";
-import { containerizers } from "../../../../agent/containerizer/index.ts";
 import { readProcess } from "../../../../agent/containerizer/supervisor/process-table.ts";
 import { err, ok } from "../../../../worker/std/result.ts";
 import {
@@ -109,17 +108,13 @@ export const cgroupChecks: Checks = {
 
   "all containers together have the weight of the CPUs that the agent offers": (kind) =>
     inLab(kind, async (lab) => {
-      const containerizer = containerizers[kind].create({ ...lab.options, offeredCpus: 8_000 });
-      try {
-        await containerizer.recover([]);
-        await start({ ...lab, containerizer }, "sleep 1000");
-        const weights = cgroupDirectories(lab, "")
-          .flatMap((directory) => [`${directory}/cpu.shares`, `${directory}/cpu.weight`])
-          .flatMap((path) => (existsSync(path) ? readFileSync(path, "utf8") : []));
-        assert.match(weights.join(""), /^(8192|800)\n$/);
-      } finally {
-        containerizer.close?.();
-      }
+      const containerizer = lab.create({ ...lab.options, offeredCpus: 8_000 });
+      await containerizer.recover([]);
+      await start({ ...lab, containerizer }, "sleep 1000");
+      const weights = cgroupDirectories(lab, "")
+        .flatMap((directory) => [`${directory}/cpu.shares`, `${directory}/cpu.weight`])
+        .flatMap((path) => (existsSync(path) ? readFileSync(path, "utf8") : []));
+      assert.match(weights.join(""), /^(8192|800)\n$/);
     }),
 
   "a container is runnable while it computes, and not while it sleeps": (kind) =>

@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { buffer, text } from "node:stream/consumers";
 import { describeTermination } from "../../../../agent/containerizer/containerizer.ts";
-import { containerizers } from "../../../../agent/containerizer/index.ts";
 import { openPipes } from "../../../../agent/host/containers/input.ts";
 import {
   inLab,
@@ -203,8 +202,7 @@ const dockerChecks: Checks = {
       };
       const { containerId } = await start(lab, "sleep 60", { limits });
       const said = async (): Promise<Record<string, unknown>> => {
-        const data = (await containerizers[kind].create(lab.options).recover([{ containerId }]))
-          .containers[0];
+        const data = (await lab.create(lab.options).recover([{ containerId }])).containers[0];
         assert.ok(data?.state === "RUNNING");
         const names = ["CpuShares", "CpuQuota", "PidsLimit", "Memory", "MemoryReservation"];
         const { HostConfig } = JSON.parse(String(data.data))[0];
@@ -279,7 +277,7 @@ const dockerChecks: Checks = {
       const [counting, ended, waiting] = specs;
       assert.ok(counting && ended && waiting);
       await until("Docker has seen the exit", () => runningInDocker(lab) === 2);
-      const next = containerizers[kind].create(lab.options);
+      const next = lab.create(lab.options);
       const known = specs.map(({ containerId }) => ({ containerId }));
       const recovery = await next.recover(known);
       assert.deepEqual(
@@ -309,7 +307,7 @@ const dockerChecks: Checks = {
         `${lab.options.runtimeDirectory}/${reserved}.docker`,
         JSON.stringify({ stage: { state: "CREATING" }, sandboxDirectory: lab.directory }),
       );
-      const next = containerizers[kind].create(lab.options);
+      const next = lab.create(lab.options);
       const known = [reserved, absent].map((containerId) => ({ containerId }));
       const ends = (await next.recover(known)).containers.map((container) =>
         container.state === "ENDED" ? container.termination : undefined,
@@ -350,7 +348,7 @@ const dockerChecks: Checks = {
       const inner = await start(lab, `sleep ${seconds}`, { inside });
       const stray = await start(lab, `sleep ${seconds}`, { inside });
       await until("both are up", () => processesWith(seconds).length >= 2);
-      const next = containerizers[kind].create(lab.options);
+      const next = lab.create(lab.options);
       const known = [outer, inner].map(({ containerId }) => ({ containerId }));
       const { containers, orphans } = await next.recover(known);
       assert.deepEqual(orphans, [stray.containerId]);

@@ -3,7 +3,6 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import type { ContainerSpec } from "../../../../agent/containerizer/containerizer.ts";
-import { containerizers } from "../../../../agent/containerizer/index.ts";
 import {
   inLab,
   type Lab,
@@ -76,7 +75,7 @@ export const graceChecks: Checks = {
       const { containerId, sandboxDirectory } = spec;
       assert.ok((await lab.containerizer.terminate(containerId)).ok);
       await until("it was told", () => output(spec, "stdout").includes("told"));
-      const next = containerizers[kind].create(lab.options);
+      const next = lab.create(lab.options);
       const { containers } = await within(5_000, next.recover([{ containerId }]));
       assert.equal(containers[0]?.state, "RUNNING");
       writeFileSync(`${sandboxDirectory}/go`, "");

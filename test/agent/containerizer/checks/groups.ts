@@ -4,7 +4,6 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { ContainerSpec } from "../../../../agent/containerizer/containerizer.ts";
-import { containerizers } from "../../../../agent/containerizer/index.ts";
 import {
   inLab,
   type Lab,
@@ -70,7 +69,7 @@ export const groupChecks: Checks = {
         letGo(first.sandboxDirectory);
         const end = await within(20_000, lab.containerizer.wait(first.containerId));
         assert.deepEqual(end, { kind: "EXITED", code: 0, waitStatus: 0 });
-        const next = { ...lab, containerizer: containerizers[kind].create(lab.options) };
+        const next = { ...lab, containerizer: lab.create(lab.options) };
         await next.containerizer.recover([first, second]);
         const third = await run(next, count(seconds), sharing());
         assert.equal(third.stdout, "1\n", third.stderr);

@@ -3,7 +3,6 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { describeTermination } from "../../../../agent/containerizer/containerizer.ts";
-import { containerizers } from "../../../../agent/containerizer/index.ts";
 import {
   inLab,
   letGo,
@@ -119,7 +118,7 @@ export const insideChecks: Checks = {
       const { containerId: inside, sandboxDirectory } = outer;
       const inner = await start(lab, `echo up; sleep ${seconds}`, { inside, sandboxDirectory });
       await until("it is up", () => output(outer, "stdout") === "up\n");
-      const next = containerizers[kind].create(lab.options);
+      const next = lab.create(lab.options);
       const records = [outer, inner].map(({ containerId }) => ({ containerId }));
       const { containers } = await next.recover(records);
       assert.deepEqual(

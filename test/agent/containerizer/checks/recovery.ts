@@ -13,7 +13,6 @@ import {
   type ContainerSpec,
   describeTermination,
 } from "../../../../agent/containerizer/containerizer.ts";
-import { containerizers } from "../../../../agent/containerizer/index.ts";
 import {
   inLab,
   type Lab,
@@ -87,7 +86,7 @@ export const recoveryChecks: Checks = {
       for (const spec of specs.slice(running.length))
         await until("its supervisor has exited", () => !hasSupervisor(lab, spec));
 
-      const next = containerizers[kind].create(lab.options);
+      const next = lab.create(lab.options);
       const recovery = await next.recover(records(specs));
       assert.deepEqual(
         recovery.containers.map(({ state }) => state),
@@ -116,7 +115,7 @@ export const recoveryChecks: Checks = {
       const spec = await start(lab, "exit 5");
       await lab.containerizer.wait(spec.containerId);
       for (let life = 0; life < 2; life++) {
-        const recovery = await containerizers[kind].create(lab.options).recover(records([spec]));
+        const recovery = await lab.create(lab.options).recover(records([spec]));
         const termination = { kind: "EXITED", code: 5, waitStatus: 5 << 8 };
         const { containerId } = spec;
         assert.deepEqual(recovery.containers, [{ containerId, state: "ENDED", termination }]);
@@ -133,7 +132,7 @@ export const recoveryChecks: Checks = {
       assert.ok(first && second);
       for (const spec of specs) await until("it is up", () => output(spec, "stdout") !== "");
       await until("both daemons are up", () => processesWith(seconds).length === 2);
-      const next = containerizers[kind].create(lab.options);
+      const next = lab.create(lab.options);
       await next.recover(records(specs));
       const usage = await next.usage(first.containerId);
       assert.ok(usage.ok && (usage.value.processes ?? 0) >= 2);
@@ -154,7 +153,7 @@ export const recoveryChecks: Checks = {
       ]);
       assert.ok(spec);
       await until("it is up", () => processesWith(seconds).length === 2);
-      const recovery = await containerizers[kind].create(lab.options).recover([]);
+      const recovery = await lab.create(lab.options).recover([]);
       assert.deepEqual(recovery, { containers: [], orphans: [spec.containerId] });
       assert.deepEqual(processesWith(seconds), []);
     }),
@@ -172,7 +171,7 @@ export const recoveryChecks: Checks = {
       fields[21] = String(Number(fields[21]) - 100);
       const started = `${bootId} ${fields.join(" ")}\n${bystander.pid}\n`;
       writeFileSync(join(lab.options.runtimeDirectory, `${spec.containerId}.started`), started);
-      const recovery = await containerizers[kind].create(lab.options).recover(records([spec]));
+      const recovery = await lab.create(lab.options).recover(records([spec]));
       const [lost] = recovery.containers;
       assert.ok(lost?.state === "ENDED");
       assert.equal(
@@ -196,7 +195,7 @@ export const recoveryChecks: Checks = {
       );
       writeFileSync(path(reserved), "");
       const known = [rebooted, reserved, absent].map((containerId) => ({ containerId }));
-      const recovery = await containerizers[kind].create(lab.options).recover(known);
+      const recovery = await lab.create(lab.options).recover(known);
       const ends = recovery.containers.map((container) =>
         container.state === "ENDED" ? container.termination : undefined,
       );
@@ -215,7 +214,7 @@ export const recoveryChecks: Checks = {
     inLab(kind, async (lab) => {
       const blocked = join(lab.directory, "blocked");
       writeFileSync(blocked, "");
-      const next = containerizers[kind].create({ ...lab.options, runtimeDirectory: blocked });
+      const next = lab.create({ ...lab.options, runtimeDirectory: blocked });
       await assert.rejects(next.recover([{ containerId: newContainerId() }]), /blocked: EEXIST/);
     }),
 

@@ -32,7 +32,7 @@ import type { Checks } from "../suite.ts";
 /** The lab with a differently configured containerizer. */
 function labWith(lab: Lab, more: Partial<ContainerizerOptions>): Lab {
   const options = { ...lab.options, ...more };
-  return { ...lab, options, containerizer: containerizers[lab.kind].create(options) };
+  return { ...lab, options, containerizer: lab.create(options) };
 }
 
 /** Recent kernels accept a soft limit on cgroup v1 and discard it. */

@@ -59,7 +59,7 @@ async function inSeccompLab(
     }
     writeFileSync(join(configDirectory, "torn.json"), '{"defaultAction"');
     const options = { ...lab.options, seccomp: { configDirectory, ...over } };
-    await check({ ...lab, options, containerizer: containerizers[kind].create(options) });
+    await check({ ...lab, options, containerizer: lab.create(options) });
   });
 }
 
@@ -106,7 +106,7 @@ export const seccompChecks: Checks = {
       const none = await run(lab, "mkdir /tmp/d", profile("only-admins-mkdir.json"));
       assert.match(none.stderr, /Permission denied/);
       const options = { ...lab.options, allowedCapabilities: ["SYS_ADMIN"] as const };
-      const admins = { ...lab, containerizer: containerizers[kind].create(options) };
+      const admins = { ...lab, containerizer: lab.create(options) };
       const ran = await run(admins, "mkdir /tmp/d && echo made", profile("only-admins-mkdir.json"));
       assert.equal(ran.stdout, "made\n", ran.stderr);
     }),
@@ -115,7 +115,7 @@ export const seccompChecks: Checks = {
     inSeccompLab(kind, async (lab) => {
       const outer = await start(lab, "echo ready; sleep 60", profile("no-mkdir.json"));
       const { containerId } = outer;
-      const next = { ...lab, containerizer: containerizers[kind].create(lab.options) };
+      const next = { ...lab, containerizer: lab.create(lab.options) };
       await next.containerizer.recover([{ containerId }]);
       const sandboxDirectory = join(outer.sandboxDirectory, "within");
       mkdirSync(sandboxDirectory);

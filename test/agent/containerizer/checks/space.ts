@@ -15,7 +15,6 @@ import {
 import { join } from "node:path";
 import type { ContainerSpec, VolumeMount } from "../../../../agent/containerizer/containerizer.ts";
 import { describeLaunchError } from "../../../../agent/containerizer/containerizer.ts";
-import { containerizers } from "../../../../agent/containerizer/index.ts";
 import {
   inLab,
   type Lab,
@@ -409,7 +408,7 @@ export const spaceChecks: Checks = {
       assert.notEqual(other.stdout.split("\n")[0], said().split("\n")[0]);
       // The next agent process knows of the group as well.
       const { containerId } = first;
-      const next = { ...lab, containerizer: containerizers[kind].create(lab.options) };
+      const next = { ...lab, containerizer: lab.create(lab.options) };
       await next.containerizer.recover([{ containerId }]);
       assert.equal((await run(next, space, task("d"))).stdout, said());
       await next.containerizer.destroy(containerId);

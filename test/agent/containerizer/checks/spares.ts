@@ -14,7 +14,6 @@ import {
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ContainerSpec } from "../../../../agent/containerizer/containerizer.ts";
-import { containerizers } from "../../../../agent/containerizer/index.ts";
 import { signalProcess } from "../../../../agent/containerizer/supervisor/isolation.ts";
 import { readProcess } from "../../../../agent/containerizer/supervisor/process-table.ts";
 import { SPARE_SUPERVISORS } from "../../../../agent/containerizer/supervisor/supervisors.ts";
@@ -242,7 +241,7 @@ export const spareChecks: Checks = {
       // A container has a supervisor and, with its own pid namespace, an init process.
       const each = kind === "cgroups" ? 2 : 1;
       await until("spares end", () => mine().length === each * specs.length);
-      const next = containerizers[kind].create(lab.options);
+      const next = lab.create(lab.options);
       const known = specs.map(({ containerId }) => ({ containerId }));
       const recovery = await next.recover(known);
       assert.deepEqual(
@@ -251,7 +250,6 @@ export const spareChecks: Checks = {
       );
       assert.deepEqual(readdirSync(folderOf(lab)), []);
       for (const { containerId } of specs) await next.remove(containerId);
-      next.close?.();
     }),
 };
 

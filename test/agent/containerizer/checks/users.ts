@@ -6,7 +6,7 @@ import {
   type ContainerSpec,
   describeLaunchError,
 } from "../../../../agent/containerizer/containerizer.ts";
-import { type ContainerizerKind, containerizers } from "../../../../agent/containerizer/index.ts";
+import type { ContainerizerKind } from "../../../../agent/containerizer/index.ts";
 import { isolatorNames } from "../../../../agent/containerizer/isolators.ts";
 import {
   inLab,
@@ -32,7 +32,7 @@ async function inUsersLab(
   await inLab(kind, async (lab) => {
     const isolation = new Set(isolatorNames.filter((name) => !NOT_HERE.includes(name)));
     const options = { ...lab.options, isolation, users: { from: FROM, count: 65_536 } };
-    await check({ ...lab, options, containerizer: containerizers[kind].create(options) });
+    await check({ ...lab, options, containerizer: lab.create(options) });
   });
 }
 
@@ -90,7 +90,7 @@ export const userChecks: Checks = {
   "such a container has no rights over the machine, whatever the operator allows": (kind) =>
     inUsersLab(kind, async (lab) => {
       const options = { ...lab.options, allowedCapabilities: ["SYS_ADMIN", "MKNOD"] as const };
-      const strong = { ...lab, containerizer: containerizers[kind].create(options) };
+      const strong = { ...lab, containerizer: lab.create(options) };
       const attempts = [
         "mount -t tmpfs x /tmp",
         "umount /proc",
@@ -110,7 +110,7 @@ export const userChecks: Checks = {
       await until("it is up", () => output(outer, "stdout") === "up\n");
       // An agent that runs new containers with the host's users.
       const { isolation: _isolation, users: _users, ...options } = lab.options;
-      const next = { ...lab, containerizer: containerizers[kind].create(options) };
+      const next = { ...lab, containerizer: lab.create(options) };
       await next.containerizer.recover([{ containerId }]);
       const inside = { inside: containerId, sandboxDirectory };
       await run(next, "id -u; cat /proc/self/uid_map; touch within", { ...inside });
@@ -141,7 +141,7 @@ export const userChecks: Checks = {
       const image = { name: "alpine:3", cached: true };
       assert.match(await refusal(lab, { image }), /image 'alpine:3'.*namespaces\/user/);
       const options = { ...lab.options, users: { from: FROM, count: 100 } };
-      const narrow = { ...lab, containerizer: containerizers[kind].create(options) };
+      const narrow = { ...lab, containerizer: lab.create(options) };
       const why = await refusal(narrow, { user: "nobody" });
       assert.match(why, /the user 'nobody': ID 65534 is outside the 100 IDs/);
     }),

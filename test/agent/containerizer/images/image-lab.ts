@@ -9,7 +9,6 @@ import type {
 } from "../../../../agent/containerizer/containerizer.ts";
 import { ImagedContainerizer } from "../../../../agent/containerizer/images/imaged-containerizer.ts";
 import type { ImageOptions } from "../../../../agent/containerizer/images/options.ts";
-import { containerizers } from "../../../../agent/containerizer/index.ts";
 import { Outward } from "../../../../agent/http-client/outward.ts";
 import { tarOf } from "../../../support/tar.ts";
 import { inLab, type Lab, specOf } from "../harness.ts";
@@ -72,8 +71,8 @@ export async function inImageLab(
 }
 
 /** As a restarted agent would see it. */
-export function imaged({ options }: Pick<Lab, "options">, images: ImageOptions) {
-  return new ImagedContainerizer(containerizers.cgroups.create(options), images);
+export function imaged(lab: Pick<Lab, "options" | "create">, images: ImageOptions) {
+  return new ImagedContainerizer(lab.create(lab.options), images);
 }
 
 /** Returns why a launch is refused; it must leave nothing behind. */

@@ -8,7 +8,6 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { ContainerSpec } from "../../../../agent/containerizer/containerizer.ts";
 import type { ImageSpec } from "../../../../agent/containerizer/images/spec.ts";
 import { ImageStore } from "../../../../agent/containerizer/images/store.ts";
-import { containerizers } from "../../../../agent/containerizer/index.ts";
 import { type ImageRegistry, startImageRegistry } from "../../../support/image-registry.ts";
 import { requirement } from "../../../support/require.ts";
 import { tarOf } from "../../../support/tar.ts";
@@ -336,7 +335,7 @@ forEachStarter(runtimes.title("a container with an image, started by %s"), (star
 
   test("is not started without its image when the image cannot be used", async () => {
     await inImageLab(async (lab) => {
-      const plain = containerizers.cgroups.create(lab.options);
+      const plain = lab.create(lab.options);
       const refused = await plain.launch(specOf(lab, "true", shell()));
       expect(refused).toMatchObject({ error: { code: "NOT_SUPPORTED" } });
       const shared = shell({ sharesProcesses: true });

@@ -57,7 +57,7 @@ describe.skipIf(cgroups.missing || lacking === undefined)(
     test("refuses profiles by name, also the operator's own, and says what to install", () =>
       inLab("cgroups", async (lab) => {
         const seccomp = { configDirectory: lab.directory };
-        const containerizer = containerizers.cgroups.create({ ...lab.options, seccomp });
+        const containerizer = lab.create({ ...lab.options, seccomp });
         const asked = { seccomp: { kind: "PROFILE", name: "default.json" } } as const;
         const launched = await containerizer.launch(specOf(lab, "true", asked));
         const why = launched.ok ? "" : describeLaunchError(launched.error);
