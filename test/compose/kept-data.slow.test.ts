@@ -115,6 +115,17 @@ describe.skipIf(compose.missing)(compose.title("a Compose project's relative pat
     expect(await plan()).toContain(`${removal}, except in these folders of data: data/big `);
   });
 
+  test("have a plan that announces no removals for a single file in a kept volume", async () => {
+    const files = { "a.ini": "1" };
+    const { apply, run, folder } = await open(web("volumes: [./a.ini:/a.ini]"), files);
+    execFileSync("sh", ["-ec", "git init -q; git add a.ini"], { cwd: folder });
+    await apply();
+    await run("service delete /shop/web --keep-volumes -y");
+    const { err } = await apply("--plan");
+    expect(err).toContain("add or replace, where they differ, 1 file");
+    expect(err).not.toContain("remove");
+  });
+
   test("seed only the first start, and leave the definition at the next update", async () => {
     const file = (version) => web(`volumes: [./data:/data], environment: {V: ${version}}`);
     const { apply, run, write, cluster, stored } = await open(file(1), { "data/rows": "1" });
