@@ -49,7 +49,7 @@ export class SpareParent {
     this.#name = isSystemdTree(hierarchy) ? SLICE : PLAIN;
     this.#dockerDriver = dockerDriver;
     this.#log = log;
-    this.#mayExist = existsSync(this.#directory());
+    this.#mayExist = this.#inAllTrees().some(existsSync);
   }
 
   /** Docker's `CgroupParent`. */
@@ -94,10 +94,10 @@ export class SpareParent {
   /** Removes the parent if it is empty. A slice is left to systemd. */
   release(): void {
     if (!this.#mayExist || this.#launches > 0 || this.#name === SLICE) return;
-    // Docker also creates it in trees that the agent does not use.
-    for (const { directory } of parseMounts(readFileSync("/proc/self/mountinfo", "utf8")))
-      ignoreErrors(() => rmdirSync(join(directory, PLAIN)));
-    this.#mayExist = existsSync(this.#directory());
+    const directories = this.#inAllTrees();
+    for (const directory of directories) ignoreErrors(() => rmdirSync(directory));
+    // Docker removes a container from one tree after another, so some may not be empty yet.
+    this.#mayExist = directories.some(existsSync);
   }
 
   /** The scope costs a process, so the first launch creates it. */
@@ -115,6 +115,12 @@ export class SpareParent {
     const created = createCgroup(this.#hierarchy, this.#name);
     const written = created.ok ? writeCgroupFile(this.#directory(), "cpu.idle", 1) : created;
     return written.ok ? written : err(describeLaunchError(written.error));
+  }
+
+  /** Docker also creates the parent in trees that the agent does not use. */
+  #inAllTrees(): readonly string[] {
+    const mounts = parseMounts(readFileSync("/proc/self/mountinfo", "utf8"));
+    return mounts.map(({ directory }) => join(directory, this.#name));
   }
 
   #directory(): string {

@@ -1,13 +1,16 @@
 /** Tasks on spare CPUs, on a real agent with real cgroups. */
 import { spawnSync } from "node:child_process";
-import { existsSync, readFileSync, statSync } from "node:fs";
+import { randomUUID } from "node:crypto";
+import { existsSync, readFileSync, rmdirSync, statSync } from "node:fs";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import {
   detectHierarchy,
+  directoriesOf,
   directoryOf,
   parseMounts,
 } from "../../../agent/containerizer/cgroups/hierarchy.ts";
 import { SpareParent } from "../../../agent/containerizer/cgroups/spare-parent.ts";
+import { createCgroup, removeCgroup } from "../../../agent/containerizer/cgroups/tree.ts";
 import { SPARE_FEATURE, SPARE_LEASE_MS } from "../../../worker/protocol/agents/spare.ts";
 import { type DockerDaemon, startDockerDaemon, TEST_IMAGE } from "../../support/docker-daemon.ts";
 import { type ImageRegistry, startImageRegistry } from "../../support/image-registry.ts";
@@ -98,6 +101,26 @@ describe.skipIf(docker.missing)(docker.title("spare CPUs"), () => {
     expect(tops()).toEqual([...Array(4).fill(undefined), "rimrock"]);
     expect(master.reports.filter(({ spare }) => spare)).toEqual([]);
   }, 300_000);
+
+  test.each(["the same agent", "a restarted agent"])(
+    "%s removes a parent that Docker empties in one tree after another",
+    async (who) => {
+      const hierarchy = detectHierarchy().value;
+      const container = `rimrock-spare/${randomUUID()}`;
+      expect(createCgroup(hierarchy, container).ok).toBe(true);
+      const first = new SpareParent(hierarchy, {});
+      rmdirSync(directoryOf(hierarchy, "cpu", container));
+      // Another task ends at this moment.
+      first.release();
+      await removeCgroup(hierarchy, container);
+      (who === "the same agent" ? first : new SpareParent(hierarchy, {})).release();
+      const isEmpty = (path) => statSync(path, { throwIfNoEntry: false })?.nlink === 2;
+      // Another agent on this machine may be about to fill it.
+      await expect
+        .poll(() => directoriesOf(hierarchy, "rimrock-spare").filter(isEmpty))
+        .toEqual([]);
+    },
+  );
 
   test("the agent kills a Docker container on spare CPUs itself, since it may be starved", async () => {
     const { master } = await joined(...flags());
