@@ -390,10 +390,12 @@ describe.skipIf(cni.missing)(cni.title("a container in CNI networks"), { timeout
     lab.master.run("t", WEB, inNetworks(MAPPED));
     const { container_status } = await lab.status("t", "TASK_RUNNING");
     await crash(agent);
-    const namespace = `$(readlink /proc/${container_status?.executor_pid}/ns/net)`;
-    await lab.sh(
-      `kill -9 $(ps -eo pid,netns | awk -v n=${namespace} 'n == "net:[" $2 "]" {print $1}')`,
-    );
+    const namespace = await lab.sh(`readlink /proc/${container_status?.executor_pid}/ns/net`);
+    const members = `ps -eo pid,netns | awk '"net:[" $2 "]" == "${namespace}" {print $1}'`;
+    expect(await lab.sh(members)).not.toBe("");
+    // `kill` fails for a process that has already ended with the container's init.
+    await lab.sh(`kill -9 $(${members}); true`);
+    await expect.poll(() => lab.sh(members)).toBe("");
     expect((await lab.leftovers()).join()).toMatch(/MASQUERADE.*\/10\.237\.0\.2/);
     await lab.start();
     await expect.poll(lab.leftovers, { timeout: 60_000 }).toEqual([]);
