@@ -114,6 +114,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 1282, bug: "the checker expected a failed first dump to be recognized" },
     { seed: 1645, bug: "a plan did not mention the orphaned volumes that it would adopt" },
     { seed: 1708, bug: "after an import, a service started on an incomplete copy" },
+    { seed: 478272783, bug: "an offer that arrived during a hold counted as refused afterwards" },
   ],
   "test/simulator/mixed/mixed.slow.test.ts": [
     {

@@ -53,6 +53,16 @@ test("an instance that was stopped at the export replaces the task on its volume
   ]);
 });
 
+test("a service starts after the hold that a returned agent's first offer begins", () =>
+  expectRecovery("own", (user, site) => [
+    ...["apply", "export"],
+    () => site.hosts.find((it) => it !== writerOf(site).host).losePower(600_000),
+    // By then, the requests for its records are minutes apart, so the offer comes first.
+    ...["import", () => site.world.sleep(240_000)],
+    ...[() => user.run("service scale /shop/db 0"), () => site.heal()],
+    () => user.run("service scale /shop/db 1"),
+  ]));
+
 test("a restore warns of a machine that becomes unreachable meanwhile", async () => {
   const trace = await expectRecovery(
     "own",

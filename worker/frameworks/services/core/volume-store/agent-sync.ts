@@ -76,10 +76,12 @@ export function endHold({ state, nowMs, dirty }: Turn): void {
   for (const row of state.volumeSyncs.rows())
     if (row.isAwaited && row.isHeard)
       state.volumeSyncs.put({ ...row, isAwaited: false, isTooOld: true });
-  for (const { id, version } of state.targets.values()) {
-    const { spec } = definitionAt(state, id, version);
+  for (const target of state.targets.rows()) {
+    const { spec } = definitionAt(state, target.id, target.version);
     if (!hasAnyVolume(spec)) continue;
-    dirty.add(id);
+    // The service must rejoin the offer line, or what it saw during the hold would count as refused.
+    if (target.want) state.targets.put({ ...target, want: undefined });
+    dirty.add(target.id);
     state.session.revive(spec.role);
   }
 }
