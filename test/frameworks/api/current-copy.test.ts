@@ -208,6 +208,21 @@ describe.each(
     expect((await next.get("db")).state).toBe("running");
   });
 
+  test("starts once a late response shows that an unknown copy is not newer", async () => {
+    const it = await setUp(db);
+    await it.create(it.to);
+    const next = await it.recover();
+    const records = it.to.volumeRecords;
+    it.to.volumeRecords = undefined;
+    it.from.reboot();
+    await it.connect(it.from, it.to);
+    await next.cluster.advance(1_200_000);
+    expect((await next.get("db")).why).toContain("may be a newer copy");
+    it.to.volumeRecords = records;
+    await next.cluster.advance(1_200_000);
+    expect([it.mounted(), (await next.get("db")).state]).toEqual([[it.old], "running"]);
+  });
+
   test("waits for a person if the agents are too old to keep records", async () => {
     const it = await setUp(db, { isOld: true });
     const copy = await it.move(it.to);

@@ -79,6 +79,9 @@ export function hearRecords(turn: Turn, agentId: string, data: Uint8Array): void
     for (const key of local_keys) if (key !== record.key) noteOutdated(turn, key);
     compare(turn, agentId, record);
   }
+  // A response after the hold may clear a copy that has kept its service from starting.
+  for (const copy of allStandalone(state))
+    if (copy.agentId === agentId) wakeGroup(turn, groupOf(copy));
 }
 
 /** Keeps services from adopting the copy when an offer shows it, or has shown it already. */
