@@ -237,6 +237,34 @@ describe.each(
   });
 });
 
+test("a member that had not started at the export starts once a late response has its record", async () => {
+  const rimrock = { set: {}, deadlineSeconds: 86_400 };
+  const it = await setUp(app("db", { cmd: "db", ...single, volumes: [own], rimrock }));
+  const { cluster } = it.first;
+  const { onLaunch } = cluster;
+  const launched = [];
+  cluster.onLaunch = (task) => launched.push(task);
+  await it.first.run("scale /shop/db 3");
+  const file = await exported(cluster);
+  cluster.onLaunch = (task) => launched.push(task) && onLaunch(task);
+  onLaunch(launched[0]);
+  await cluster.advance(20_000);
+  const { agent } = launched[1];
+  const other = cluster.agents.find((each) => each !== agent);
+  await it.call("create", "/shop/db", { agent: other.id, temporary: true, member: 2 });
+  const next = await it.recover(file);
+  const records = agent.volumeRecords;
+  agent.volumeRecords = undefined;
+  agent.reboot();
+  await it.connect(it.from, it.to);
+  await next.cluster.advance(1_200_000);
+  const { instances } = await next.get("db");
+  expect(instances.find(({ member }) => member === 2).why).toContain("may be a newer copy");
+  agent.volumeRecords = records;
+  await next.cluster.advance(1_200_000);
+  expect(it.mounted()).toEqual(expect.arrayContaining(mountedBy(launched[1])));
+});
+
 test("a service does not start beside the task that it was renamed to since the export", async () => {
   const db = app("db", { cmd: "db", ...single, volumes: [shared] });
   const it = await setUp(db);

@@ -25,7 +25,7 @@ import { hasAnyVolume } from "../facts/writers.ts";
 import { abandonInstance, newInstanceId, putInstance } from "../lifecycle/instances.ts";
 import { hasVolumes } from "../rows/instance-facts.ts";
 import type { RecordRow, StandaloneRow } from "../rows/volumes.ts";
-import { definitionOf, recordOf } from "../selectors.ts";
+import { definitionOf, recordOf, rowsOf } from "../selectors.ts";
 import { RECOVERY_KEY, type State } from "../state.ts";
 import { type Turn, wakeGroup } from "../turn.ts";
 import {
@@ -67,9 +67,9 @@ export function distrustImported(turn: Turn): void {
 export function hearRecords(turn: Turn, agentId: string, data: Uint8Array): void {
   const { state } = turn;
   const { number = 0, records = [], writers = [] } = decodeVolumeSync(data) ?? {};
-  const { slots = {} } = finishSync(state, agentId, number) ?? {};
+  const asked = finishSync(state, agentId, number);
   const present = new Set(records.flatMap(({ local_keys = [] }) => local_keys));
-  for (const key of Object.keys(slots)) if (!present.has(key)) noteMissing(turn, key);
+  for (const key of Object.keys(asked?.slots ?? {})) if (!present.has(key)) noteMissing(turn, key);
   for (const task of strayTasksOn(state, agentId)) {
     const writes = writers.filter(({ task_id }) => task_id === task.id).map(({ key }) => key);
     if (task.writes === undefined) noteWrites(turn, task, writes);
@@ -79,9 +79,16 @@ export function hearRecords(turn: Turn, agentId: string, data: Uint8Array): void
     for (const key of local_keys) if (key !== record.key) noteOutdated(turn, key);
     compare(turn, agentId, record);
   }
-  // A response after the hold may clear a copy that has kept its service from starting.
-  for (const copy of allStandalone(state))
-    if (copy.agentId === agentId) wakeGroup(turn, groupOf(copy));
+  if (asked) wakeUsersOfCopies(turn, agentId);
+}
+
+/** A response after the hold may clear a copy that has kept its service from starting. */
+function wakeUsersOfCopies(turn: Turn, agentId: string): void {
+  const { state } = turn;
+  const copies = allStandalone(state).filter((it) => it.agentId === agentId);
+  for (const group of new Set(copies.map(groupOf))) wakeGroup(turn, group);
+  for (const it of rowsOf(state.instances, state.index.instancesOfAgent.get(agentId)))
+    if (hasVolumes(it)) turn.dirty.add(it.serviceId);
 }
 
 /** Keeps services from adopting the copy when an offer shows it, or has shown it already. */
