@@ -156,6 +156,10 @@ test("a person's room is offered whole, although another team holds a part of it
   expect(judge(await play(scenario))).toEqual([]);
 });
 
+test("a person's large task keeps its room from a team that finds nothing to reclaim", async () => {
+  expect(judge(await play(generate(478270781, THEMES.shares)))).toEqual([]);
+});
+
 test("small GPU tasks reclaim nothing that an urgent sibling's larger task would take", async () => {
   const scenario = example([{ cpus: 4, shares: 4 }, 4], 400, [
     { at: 0, type: "policy", policy: "drf", reclaimAfter: 30 },

@@ -299,7 +299,7 @@ function setPrecedence(
   const number = known?.number ?? ++claims.lastPrecedenceNumber;
   // `takersOf` may name a client that has been passed, which must not regain its place for good.
   const ahead = clients.map(clientKey).filter((it) => known?.ahead.has(it) ?? true);
-  claims.precedences.set(key, { ahead: new Set(ahead), ...terms, number });
+  claims.precedences.set(key, { ahead: new Set(ahead), ...terms, beaten: known?.beaten, number });
 }
 
 /**
@@ -340,7 +340,11 @@ export function followWinner(turn: Turn, task: TaskRow, losers: readonly Client[
     const claim = tables.claim.get(key);
     if (claim === undefined || topRole(claim.role) !== topRole(task.role)) continue;
     const passed = losers.filter(({ role }) => !outranks(state, role, claim.role)).map(clientKey);
-    if (!passed.some((it) => precedence.ahead.has(it))) continue;
+    // A right to reclaim keeps a loser first in the queue, even if the claim has passed it.
+    const reclaimers = losers
+      .filter(({ role }) => role !== claim.role && tables.belowDue.get(role)?.isReclaiming)
+      .map(clientKey);
+    if (reclaimers.length === 0 && !passed.some((it) => precedence.ahead.has(it))) continue;
     const follows = areRelated(claim, task)
       ? precedence.isFirstOfSize && !precedence.ahead.has(clientKey(task))
       : lagsBehind(claim);
@@ -352,6 +356,7 @@ export function followWinner(turn: Turn, task: TaskRow, losers: readonly Client[
     claims.precedences.set(key, {
       ...precedence,
       ahead,
+      beaten: new Set([...(precedence.beaten ?? []), ...reclaimers]),
       isFirm: precedence.isFirm || areRelated(claim, task),
       ...(areRelated(claim, task) && { followedPast: [...new Set(followedPast)] }),
     });

@@ -191,7 +191,7 @@ function withPrecedence({ claims, tables }: MasterState, queue: Entry[]): readon
     return cause === "MORE" && leader !== undefined && ahead?.has(client) === false;
   };
   // The earliest precedence moves last, and so ends up first.
-  for (const [key, { ahead }] of [...claims.precedences].reverse()) {
+  for (const [key, { ahead, beaten }] of [...claims.precedences].reverse()) {
     const claim = tables.claim.get(key);
     const from = queue.findIndex((it) => it.claim === claim);
     const own = queue[from];
@@ -199,7 +199,7 @@ function withPrecedence({ claims, tables }: MasterState, queue: Entry[]): readon
     let to = from;
     for (let at = from - 1; at >= 0; at--) {
       const other = queue[at] ?? own;
-      if (isInEarlierTier(queue, other, own)) break;
+      if (isInEarlierTier(queue, { other, own, beaten })) break;
       // A claim of its own client may have passed it on the way past another client's.
       const lead = own.passesOwn - other.passesOwn || other.claim.position - own.claim.position;
       if (other.client === own.client ? lead > 0 : !ahead.has(other.client)) to = at;
@@ -219,13 +219,17 @@ function withPrecedence({ claims, tables }: MasterState, queue: Entry[]): readon
 /**
  * Against other teams, a claim for GPUs has no better tier than the siblings before it. Within a
  * role, a mere right to reclaim gives none: each small task that ends gives that to its successor.
+ * A `beaten` client's right gives none either: it would lose the claim's room to smaller tasks.
  */
-function isInEarlierTier(queue: readonly Entry[], other: Entry, own: Entry): boolean {
+function isInEarlierTier(
+  queue: readonly Entry[],
+  { other, own, beaten }: { other: Entry; own: Entry; beaten: ReadonlySet<string> | undefined },
+): boolean {
   if (isPlain(other) && other.isAtLimit >= own.isAtLimit && isPlain(own)) return false;
   const depth = partingDepth(other.path, own.path);
   const isEarlier = (it: Entry): boolean => {
-    const isColleague = it.claim.role === own.claim.role && !it.hasPreempted;
-    return compare(TIERS, isColleague ? { ...it, reclaimsAt: Infinity } : it, own, depth) < 0;
+    const yields = (it.claim.role === own.claim.role || beaten?.has(it.client)) && !it.hasPreempted;
+    return compare(TIERS, yields ? { ...it, reclaimsAt: Infinity } : it, own, depth) < 0;
   };
   if (!isEarlier(other)) return false;
   const before = other.isGpuFirst ? queue.slice(0, queue.indexOf(other)) : [];

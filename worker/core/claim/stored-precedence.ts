@@ -45,7 +45,7 @@ export function storePrecedence({ claims, tables }: MasterState): void {
     lastNumber = isCurrent ? stored.number : precedence.number;
     if (isCurrent) continue;
     claims.storedPrecedences.add(key);
-    const { followedPast: _, ahead, ...terms } = precedence;
+    const { followedPast: _, beaten: __, ahead, ...terms } = precedence;
     tables.claim.put({ ...claim, turn: { ...terms, ahead: [...ahead] } });
   }
 }

@@ -2,6 +2,7 @@
  * Lets a claim replace tasks of its own team although other teams' claims wait for those tasks. The
  * swap changes no team's share, so the claim passes them, and leaves them what they have collected,
  * except for some memory (`openings.ts`). Behind them, it would have to preempt for them too.
+ * A claim that reclaims passes in the same way the claims whose team has beaten it in a contest.
  */
 
 import { topRole } from "../../resources/roles.ts";
@@ -9,7 +10,7 @@ import { unitOf } from "../facts/claim.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { AgentRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { keyOf } from "../state/tables.ts";
+import { clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { Entitlement } from "./candidates.ts";
 import { countOf, Fitter } from "./openings.ts";
@@ -25,10 +26,14 @@ export function passedBySwap(state: MasterState, claim: ClaimRow): ReadonlySet<s
   const earlier = holdersOf(state).filter(
     (it) => (claims.ranks.get(it) ?? 0) < (claims.ranks.get(key) ?? 0),
   );
-  const smallest = { ...claim, count: unitOf(claim) };
-  if (earlier.length === 0 || !new Entitlement(state, smallest).hasTargets(topRole(claim.role)))
-    return new Set();
-  return passedAmong(state, key, earlier);
+  if (earlier.length === 0) return new Set();
+  const entitlement = new Entitlement(state, { ...claim, count: unitOf(claim) });
+  if (entitlement.hasTargets(topRole(claim.role))) return passedAmong(state, key, earlier);
+  // These go before its right to reclaim only while it finds no victims (`followWinner`).
+  const winners = earlier.filter((it) => claims.precedences.get(it)?.beaten?.has(clientKey(claim)));
+  return winners.length > 0 && entitlement.hasTargets()
+    ? passedAmong(state, key, winners)
+    : new Set();
 }
 
 /** Those of the `earlier` claims that `pass` would put behind the claim with this key. */

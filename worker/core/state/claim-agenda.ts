@@ -55,6 +55,8 @@ export interface Precedence {
   readonly reclaimsAt?: number;
   /** The keys of the clients that it has passed through a win of its team. Not stored. */
   readonly followedPast?: readonly string[];
+  /** The keys of the clients that have lost to such a win while they could reclaim. Not stored. */
+  readonly beaten?: ReadonlySet<string> | undefined;
   /** Ascends in the order in which claims got it. */
   readonly number: number;
 }
