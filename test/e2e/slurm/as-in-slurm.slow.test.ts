@@ -167,7 +167,8 @@ function spareCpus(call: Call, theirs?: Result, ours?: Result): string | undefin
 
 /** Guide: for -c without a number of tasks, Rimrock counts only the CPUs of the step's nodes. */
 function overfillsNode(step: Call, theirs: Result): boolean {
-  const isFilling = has(step, CPUS) && has(step, /^-N1$/) && !has(step, /^-n|^--ntasks/);
+  const hasOneNode = has(step, /^-N1$/) || (has(step, /^-N1-2/) && has(step, /^-x|^--exclude/));
+  const isFilling = has(step, CPUS) && hasOneNode && !has(step, /^-n|^--ntasks/);
   return isFilling && theirs.messages.includes("More processors requested than permitted");
 }
 
