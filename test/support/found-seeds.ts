@@ -81,6 +81,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 35151, bug: "one framework won all of a large task's room, and others paid for it" },
     { seed: 35355, bug: "the same, when a job won the room" },
     { seed: 35371, bug: "the judge left out placements in which each team has its own agents" },
+    { seed: 488511347, bug: "a role reclaimed the part of a queue that was between two claims" },
   ],
   "test/core/what-if-history.slow.test.ts": [
     { seed: 163262452, bug: "a what-if changed the next offer of the random policy" },

@@ -1,6 +1,7 @@
 /** Times how long each role has been below its fair share (`share/reclaim.ts`). */
 
 import { groupsOf } from "../../std/groups.ts";
+import { mostOf } from "../facts/claim.ts";
 import { feasibleClaims } from "../share/fair-shares.ts";
 import { fitsFairShare, gapOf } from "../share/reclaim.ts";
 import type { BelowShareRow } from "../state/share-rows.ts";
@@ -14,9 +15,12 @@ const LAPSE_MS = 10_000;
 const ROLE_WORK = 100;
 
 /** Call it whenever shares or claims may have changed, and when the last claim has gone. */
-export function reviewBelowShare({ state, nowMs }: Turn): void {
+export function reviewBelowShare(turn: Turn): void {
+  const { state, nowMs } = turn;
   const { tables, claims } = state;
   const afterMs = tables.cluster.get("cluster")?.sharing?.reclaimAfterMs;
+  if (afterMs !== undefined && claims.mayPreempt) reviewBacklogs(turn);
+  else claims.backlogs = [];
   if (afterMs === undefined && tables.belowDue.size === 0) return;
   const inQueue = tables.claim.rows().filter((it) => claims.ranks.has(keyOf.claim(it)));
   // A claim behind its client's first may fit into the fair share, although that one does not.
@@ -44,6 +48,20 @@ export function reviewBelowShare({ state, nowMs }: Turn): void {
     else if (!claiming.has(row.role) && row.lapsesMs === undefined)
       tables.belowDue.put({ ...row, lapsesMs: nowMs + LAPSE_MS, dueMs: nowMs + LAPSE_MS });
   }
+}
+
+/**
+ * A built-in framework withdraws its claim for a few seconds when it launches on an ordinary offer.
+ * If its role's demand ended with the claim, other roles would reclaim that role's part meanwhile.
+ */
+function reviewBacklogs({ state: { claims, tables }, nowMs }: Turn): void {
+  const withdrawn = claims.backlogs
+    .filter(({ claim }) => !tables.claim.has(keyOf.claim(claim)))
+    .map(({ claim, lapsesMs = nowMs + LAPSE_MS }) => ({ claim, lapsesMs }))
+    .filter(({ lapsesMs }) => lapsesMs > nowMs);
+  for (const { lapsesMs } of withdrawn) claims.reviewPreemptionAt(lapsesMs);
+  const current = feasibleClaims(tables).filter((claim) => mostOf(claim) > claim.count);
+  claims.backlogs = [...withdrawn, ...current.map((claim) => ({ claim }))];
 }
 
 /** The change of the row makes the planner review it. */

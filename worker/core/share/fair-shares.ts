@@ -1,7 +1,8 @@
 /**
  * A role's fair share is its weighted part of each resource, divided down the role tree. A role
- * that has a claim for a resource wants all of it, since one claim may hide a long queue. Any other
- * role leaves what it does not use to its siblings. Within a top-level role, services come first.
+ * that has a claim for a resource wants all of it, since one claim may hide a long queue. So does
+ * one that is between two claims (`claim/below-share.ts`). Any other role leaves what it does not
+ * use to its siblings. Within a top-level role, services come first.
  */
 
 import { GPU_SHARE } from "../../protocol/agents/gpu-attributes.ts";

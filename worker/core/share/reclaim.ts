@@ -19,7 +19,7 @@ import { noticeOf } from "../facts/role.ts";
 import { type Holder, holdsResources } from "../facts/task.ts";
 import type { ClaimRow, PlanRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { claimKey } from "../state/tables.ts";
+import { claimKey, keyOf } from "../state/tables.ts";
 import { type Branch, FairShares, feasibleClaims, partsOf } from "./fair-shares.ts";
 
 type Claiming = Pick<ClaimRow, "role" | "resources" | "together" | "count" | "reclaims"> &
@@ -49,22 +49,29 @@ const INPUTS = new Set([
   "pastUse",
 ]);
 /** A turn has one array of Changes, so an entry lasts for one turn at most. */
-const known = new WeakMap<readonly Change[], { readonly fairShares: FairShares; read: number }>();
+const known = new WeakMap<
+  readonly Change[],
+  { readonly fairShares: FairShares; readonly backlogs: object; read: number }
+>();
 
-export function fairSharesOf({ tables, allocation, changes }: MasterState): FairShares {
-  const last = known.get(changes);
-  if (last && !changes.slice(last.read).some(isInput)) {
+export function fairSharesOf({ tables, allocation, changes, claims }: MasterState): FairShares {
+  const [last, { backlogs }] = [known.get(changes), claims];
+  if (last?.backlogs === backlogs && !changes.slice(last.read).some(isInput)) {
     last.read = changes.length;
     return last.fairShares;
   }
+  // Without claims the planner does not run, so nothing would let these lapse.
+  const withdrawn = (tables.claim.size > 0 ? backlogs : [])
+    .map(({ claim }) => claim)
+    .filter((claim) => !tables.claim.has(keyOf.claim(claim)));
   const fairShares = new FairShares({
     total: allocation.total,
     use: allocation.roleUse().byRole(),
-    claims: feasibleClaims(tables),
+    claims: [...feasibleClaims(tables), ...withdrawn],
     roles: tables.role,
     pastUse: tables.pastUse,
   });
-  known.set(changes, { fairShares, read: changes.length });
+  known.set(changes, { fairShares, backlogs, read: changes.length });
   return fairShares;
 }
 

@@ -6,7 +6,7 @@
 import type { AgentId } from "../../protocol/ids.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { least } from "../../std/least.ts";
-import type { HoldRow } from "./claim-rows.ts";
+import type { ClaimRow, HoldRow } from "./claim-rows.ts";
 import type { AgentRow, Client, TaskRow } from "./rows.ts";
 
 /** Room for `count` more instances of a claim on an agent. A lower `score` is better. */
@@ -200,12 +200,15 @@ export class ClaimAgenda {
   backoffs: Map<string, Backoff>;
   contestAnswers: Map<string, ContestAnswer>;
   evictors: Map<string, Evictor>;
+  /** Claims with more work behind them. A withdrawn one counts as demand until `lapsesMs`. */
+  backlogs: readonly { readonly claim: ClaimRow; readonly lapsesMs?: number }[];
 
   constructor(previous?: ClaimAgenda) {
     this.weighedMs = previous?.weighedMs ?? Number.NEGATIVE_INFINITY;
     this.backoffs = previous?.backoffs ?? new Map();
     this.contestAnswers = previous?.contestAnswers ?? new Map();
     this.evictors = previous?.evictors ?? new Map();
+    this.backlogs = previous?.backlogs ?? [];
   }
 
   /** The order of the queue, or who is in it, has changed or will change at `atMs`. */
