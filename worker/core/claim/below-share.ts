@@ -20,7 +20,8 @@ export function reviewBelowShare(turn: Turn): void {
   const { tables, claims } = state;
   const afterMs = tables.cluster.get("cluster")?.sharing?.reclaimAfterMs;
   if (afterMs !== undefined && claims.mayPreempt) reviewBacklogs(turn);
-  else claims.backlogs = [];
+  // A new array would discard the cached fair shares.
+  else if (claims.backlogs.length > 0) claims.backlogs = [];
   if (afterMs === undefined && tables.belowDue.size === 0) return;
   const inQueue = tables.claim.rows().filter((it) => claims.ranks.has(keyOf.claim(it)));
   // A claim behind its client's first may fit into the fair share, although that one does not.
