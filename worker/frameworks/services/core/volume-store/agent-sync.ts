@@ -79,7 +79,7 @@ export function endHold({ state, nowMs, dirty }: Turn): void {
   for (const target of state.targets.rows()) {
     const { spec } = definitionAt(state, target.id, target.version);
     if (!hasAnyVolume(spec)) continue;
-    // The service must rejoin the offer line, or what it saw during the hold would count as refused.
+    // The service rejoins the offer line, or what it saw during the hold would count as refused.
     if (target.want) state.targets.put({ ...target, want: undefined });
     dirty.add(target.id);
     state.session.revive(spec.role);
