@@ -21,7 +21,7 @@ import {
   volumeNameOf,
 } from "../facts/copies.ts";
 import { isOnLostAgent, usersOf } from "../facts/shared-volumes.ts";
-import { hasAnyVolume } from "../facts/writers.ts";
+import { hasAnyVolume, holdUntilMs } from "../facts/writers.ts";
 import { abandonInstance, newInstanceId, putInstance } from "../lifecycle/instances.ts";
 import { hasVolumes } from "../rows/instance-facts.ts";
 import type { RecordRow, StandaloneRow } from "../rows/volumes.ts";
@@ -79,7 +79,8 @@ export function hearRecords(turn: Turn, agentId: string, data: Uint8Array): void
     for (const key of local_keys) if (key !== record.key) noteOutdated(turn, key);
     compare(turn, agentId, record);
   }
-  if (asked) wakeUsersOfCopies(turn, agentId);
+  // The end of a hold wakes them anyway.
+  if (asked && holdUntilMs(state) === undefined) wakeUsersOfCopies(turn, agentId);
 }
 
 /** A response after the hold may clear a copy that has kept its service from starting. */
