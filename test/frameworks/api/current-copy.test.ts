@@ -299,3 +299,18 @@ test("a plan says that it reattaches an orphaned volume without a record", async
   expect(await next.apply(app("web"), db)).toContain("Reattaches 1 persistent volume");
   expect(it.mounted()).toContain(it.old);
 });
+
+test("a service waits for the orphaned volume of its plan, if another agent is offered first", async () => {
+  const db = app("db", { cmd: "db", volumes: [own] });
+  const it = await setUp(db, { isOld: true });
+  await it.first.run("stop /shop/db");
+  const next = await it.recover(it.empty);
+  await it.connect(it.from, it.to);
+  await next.deploy(app("other", { volumes: [own] }));
+  await next.cluster.advance(60_000);
+  it.from.disconnect();
+  await next.cluster.advance(100_000);
+  expect(await next.apply(app("web"), db)).toContain("Reattaches 1 persistent volume");
+  await it.connect(it.from);
+  expect(it.launchedOn.filter((id) => id.startsWith("shop_db"))).toEqual([it.old]);
+});

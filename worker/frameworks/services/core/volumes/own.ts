@@ -279,7 +279,7 @@ export function keptVolumesOf(
   );
 }
 
-/** Orphaned volumes without a record, which new instances adopt when an offer shows them. */
+/** Orphaned volumes without a record, which new instances adopt. */
 export function adoptableVolumesOf(state: State, spec: RunSpec): readonly OwnVolumeRow[] {
   if (!isResident(spec)) return [];
   return standaloneOf(state, spec.id).filter(
@@ -298,7 +298,8 @@ export function reuseKeptVolumes(turn: Turn, { definition, pending }: Replicas):
   if (!state.index.straysOfService.has(id) || holdUntilMs(state) !== undefined) return;
   const blanks = pending.filter((it) => isWaiting(it) && !hasVolumes(it) && it.version === version);
   for (const blank of blanks) {
-    const kept = keptVolumesOf(state, definition).find(
+    // Orphaned volumes must not wait for their offer, because another agent's could come first.
+    const kept = [...keptVolumesOf(state, definition), ...adoptableVolumesOf(state, spec)].find(
       (it) =>
         (blank.member === undefined || blank.member === memberInId(it.id)) &&
         (!spec.rimrock.everyAgent || blank.site?.agentId === it.agentId),
