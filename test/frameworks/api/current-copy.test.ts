@@ -300,17 +300,77 @@ test("a plan says that it reattaches an orphaned volume without a record", async
   expect(it.mounted()).toContain(it.old);
 });
 
-test("a service waits for the orphaned volume of its plan, if another agent is offered first", async () => {
-  const db = app("db", { cmd: "db", volumes: [own] });
-  const it = await setUp(db, { isOld: true });
-  await it.first.run("stop /shop/db");
+describe("an orphaned volume without a record", () => {
+  const db = app("db", { cmd: "db", ...single, volumes: [own] });
+  const ofDb = (ids) => ids.filter((id) => id.startsWith("shop_db"));
+
+  /** Only an offer for the role shows the volume. */
+  async function recoverAndFind(it, file = it.empty) {
+    const next = await it.recover(file);
+    await it.connect(it.from, it.to);
+    await next.deploy(app("other", { volumes: [own] }));
+    await next.cluster.advance(60_000);
+    return next;
+  }
+
+  test("is reattached as planned, even if another agent is offered first", async () => {
+    const it = await setUp(db, { isOld: true });
+    await it.first.run("stop /shop/db");
+    const next = await recoverAndFind(it);
+    it.from.disconnect();
+    await next.cluster.advance(100_000);
+    expect(await next.apply(app("web"), db)).toContain("Reattaches 1 persistent volume");
+    await it.connect(it.from);
+    expect(ofDb(it.launchedOn)).toEqual([it.old]);
+  });
+
+  test("gives way to the copy that an orphaned task is using", async () => {
+    const it = await setUp(db, { isOld: true });
+    const copy = await it.move(it.to);
+    const next = await recoverAndFind(it);
+    await next.apply(app("web"), db);
+    await next.cluster.advance(60_000);
+    expect(ofDb(it.launchedOn)).toEqual([copy]);
+  });
+
+  test("that was deleted after the export is not waited for", async () => {
+    const it = await setUp(db, { isOld: true });
+    await it.first.run("stop /shop/db");
+    const file = await exported((await recoverAndFind(it)).cluster);
+    await it.call("delete", [it.old]);
+    const next = await it.recover(file);
+    await it.connect(it.from, it.to);
+    await next.apply(app("web"), db);
+    expect((await next.get("db")).state).toBe("running");
+  });
+
+  test("on a lost agent does not hold up an instance that replaces another", async () => {
+    const it = await setUp(db, { isOld: true });
+    await it.move(it.to);
+    const next = await recoverAndFind(it);
+    await next.apply(app("web"), db);
+    it.from.disconnect();
+    await next.cluster.advance(100_000);
+    const [{ id }] = (await next.get("db")).instances;
+    await next.run(`kill /shop/db ${id} --wipe -y`);
+    await next.cluster.advance(60_000);
+    expect((await next.get("db")).state).toBe("running");
+  });
+});
+
+test("a new instance does not take a copy that a newer record has replaced", async () => {
+  const db = app("db", { cmd: "db", ...single, volumes: [own] });
+  const it = await setUp(db);
+  it.from.disconnect();
+  await it.first.cluster.advance(200_000);
+  await it.move(it.to);
   const next = await it.recover(it.empty);
-  await it.connect(it.from, it.to);
+  await it.connect(it.from);
   await next.deploy(app("other", { volumes: [own] }));
   await next.cluster.advance(60_000);
   it.from.disconnect();
-  await next.cluster.advance(100_000);
-  expect(await next.apply(app("web"), db)).toContain("Reattaches 1 persistent volume");
-  await it.connect(it.from);
-  expect(it.launchedOn.filter((id) => id.startsWith("shop_db"))).toEqual([it.old]);
+  await it.connect(it.to);
+  await next.apply(app("web"), { ...db, instances: 2 });
+  await next.cluster.advance(60_000);
+  expect((await next.get("db")).instances.flatMap(({ volumes }) => volumes)).not.toContain(it.old);
 });

@@ -52,7 +52,7 @@ import type { DeploymentRow, InstanceRow, Rollout } from "./rows.ts";
 import { definitionAt, isInformed, lockOf, ownedOf, rowsOf } from "./selectors.ts";
 import type { State } from "./state.ts";
 import { announce, notify, type Turn, wakeGroup } from "./turn.ts";
-import { detachUnusable, reuseKeptVolumes } from "./volumes/own.ts";
+import { adoptKnownVolumes, detachUnusable, reuseKeptVolumes } from "./volumes/own.ts";
 import { verifyRecords } from "./volumes/records.ts";
 import { adoptFromStrayTasks } from "./volumes/reservations.ts";
 import { recordSeeds } from "./volumes/shared.ts";
@@ -75,6 +75,7 @@ export function converge(turn: Turn, serviceId: string): void {
     keepCount,
     reuseKeptVolumes,
     adoptFromStrayTasks,
+    adoptKnownVolumes,
     verifyRecords,
     updateOld,
     reviewStall,

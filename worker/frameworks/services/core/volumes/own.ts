@@ -19,7 +19,7 @@ import { isSameJson } from "../../../../std/plain-json.ts";
 import type { Author } from "../../../core/contract.ts";
 import { parseTaskId } from "../../model/ids.ts";
 import { needsOf } from "../../model/needs.ts";
-import { findStandalone, isAbandoned, standaloneOf, strayTasksOn } from "../facts/copies.ts";
+import { decodeCopy, findStandalone, standaloneOf, strayTasksOn } from "../facts/copies.ts";
 import { holdUntilMs } from "../facts/writers.ts";
 import {
   abandonInstance,
@@ -40,7 +40,7 @@ import {
 } from "../rows/volumes.ts";
 import type { Definition, InstanceRow } from "../rows.ts";
 import { definitionAt, definitionOf, instancesOfService, ownedOf } from "../selectors.ts";
-import type { State } from "../state.ts";
+import { RECOVERY_KEY, type State } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import { announceOrphan, killOrphanedTask } from "../volume-store/orphaned-tasks.ts";
 import { addCopy, changeCopy, recordAbandoned } from "../volume-store/transitions.ts";
@@ -284,26 +284,46 @@ export function adoptableVolumesOf(state: State, spec: RunSpec): readonly OwnVol
   if (!isResident(spec)) return [];
   return standaloneOf(state, spec.id).filter(
     (row) =>
-      stageOf(row) !== "CURRENT" &&
+      decodeCopy(state, row).state === "ORPHANED" &&
       row.role === spec.role &&
-      !isAbandoned(state, row.id) &&
       volumeSizesOf(spec).every(({ path }) => row.volumes?.some((it) => it.path === path)),
   );
 }
 
 /** Gives a service back the volumes that it lost through a rollback or an import. */
-export function reuseKeptVolumes(turn: Turn, { definition, pending }: Replicas): void {
+export function reuseKeptVolumes(turn: Turn, replicas: Replicas): void {
+  attachToBlanks(turn, replicas, () => keptVolumesOf(turn.state, replicas.definition));
+}
+
+/**
+ * A deployment's plan has promised these volumes, and another agent's offer could come before
+ * theirs. Other new instances adopt one only from an offer, since its agent may be gone for good.
+ */
+export function adoptKnownVolumes(turn: Turn, replicas: Replicas): void {
+  const { state } = turn;
+  if (replicas.target.rollout === undefined) return;
+  // One that only the export knows may have been deleted since.
+  const importedMs = state.recovery.get(RECOVERY_KEY)?.lostTime?.toMs ?? 0;
+  attachToBlanks(turn, replicas, () =>
+    adoptableVolumesOf(state, replicas.definition.spec).filter((it) => it.sinceMs >= importedMs),
+  );
+}
+
+function attachToBlanks(
+  turn: Turn,
+  { definition, pending }: Replicas,
+  candidates: () => readonly OwnVolumeRow[],
+): void {
   const { state } = turn;
   const { spec, id, version } = definition;
   if (!state.index.straysOfService.has(id) || holdUntilMs(state) !== undefined) return;
   const blanks = pending.filter((it) => isWaiting(it) && !hasVolumes(it) && it.version === version);
   for (const blank of blanks) {
-    // Orphaned volumes must not wait for their offer, because another agent's could come first.
-    const kept = [...keptVolumesOf(state, definition), ...adoptableVolumesOf(state, spec)].find(
+    const found = candidates().find(
       (it) =>
         (blank.member === undefined || blank.member === memberInId(it.id)) &&
         (!spec.rimrock.everyAgent || blank.site?.agentId === it.agentId),
     );
-    if (kept) attach(turn, kept, { service: definitionOf(state, blank), replaced: blank });
+    if (found) attach(turn, found, { service: definitionOf(state, blank), replaced: blank });
   }
 }
