@@ -318,10 +318,21 @@ describe("an orphaned volume without a record", () => {
     await it.first.run("stop /shop/db");
     const next = await recoverAndFind(it);
     it.from.disconnect();
-    await next.cluster.advance(100_000);
     expect(await next.apply(app("web"), db)).toContain("Reattaches 1 persistent volume");
     await it.connect(it.from);
     expect(ofDb(it.launchedOn)).toEqual([it.old]);
+  });
+
+  test("on a lost agent is not waited for, and the plan says so", async () => {
+    const it = await setUp(db, { isOld: true });
+    await it.first.run("stop /shop/db");
+    const next = await recoverAndFind(it);
+    it.from.disconnect();
+    await next.cluster.advance(100_000);
+    const plan = (await next.apply(app("web"), db)).replace(/\s+/g, " ");
+    expect(plan).toContain("may start empty");
+    expect(plan).not.toContain("Reattaches");
+    expect((await next.get("db")).state).toBe("running");
   });
 
   test("gives way to the copy that an orphaned task is using", async () => {
@@ -343,19 +354,6 @@ describe("an orphaned volume without a record", () => {
     await next.apply(app("web"), db);
     expect((await next.get("db")).state).toBe("running");
   });
-
-  test("on a lost agent does not hold up an instance that replaces another", async () => {
-    const it = await setUp(db, { isOld: true });
-    await it.move(it.to);
-    const next = await recoverAndFind(it);
-    await next.apply(app("web"), db);
-    it.from.disconnect();
-    await next.cluster.advance(100_000);
-    const [{ id }] = (await next.get("db")).instances;
-    await next.run(`kill /shop/db ${id} --wipe -y`);
-    await next.cluster.advance(60_000);
-    expect((await next.get("db")).state).toBe("running");
-  });
 });
 
 test("a new instance does not take a copy that a newer record has replaced", async () => {
@@ -373,4 +371,20 @@ test("a new instance does not take a copy that a newer record has replaced", asy
   await next.apply(app("web"), { ...db, instances: 2 });
   await next.cluster.advance(60_000);
   expect((await next.get("db")).instances.flatMap(({ volumes }) => volumes)).not.toContain(it.old);
+});
+
+test("Marathon's rollback of a new service keeps the volume that it has reattached", async () => {
+  const db = app("db", { cmd: "db", ...single, volumes: [own] });
+  const it = await setUp(db);
+  await it.first.run("stop /shop/db");
+  const next = await it.recover(it.empty);
+  await it.connect(it.from, it.to);
+  await next.deploy(app("other", { volumes: [own] }));
+  await next.cluster.advance(60_000);
+  it.from.disconnect();
+  await next.apply(app("web"), db);
+  await next.cluster.request("DELETE", `/v2/deployments/${(await next.get("db")).deployment}`);
+  await it.connect(it.from);
+  await next.apply(app("web"), db);
+  expect(it.mounted()).toContain(it.old);
 });

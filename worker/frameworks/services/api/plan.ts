@@ -17,14 +17,19 @@ import { allowedMsOf } from "../core/deploying/allowed-time.ts";
 import { dependencyWarnings } from "../core/deploying/awaited.ts";
 import type { ChangePlan, ServiceChange } from "../core/deploying/plan.ts";
 import { nextNumber } from "../core/deploying/version-numbers.ts";
-import { ownedOfStray } from "../core/facts/copies.ts";
+import { ownedOfStray, volumeNameOf } from "../core/facts/copies.ts";
 import { isRequiredTo } from "../core/facts/dependents.ts";
 import { possibleAgents } from "../core/facts/home.ts";
 import { unroutedWarnings } from "../core/facts/reach.ts";
 import { unprotectedServices } from "../core/instances/preemption.ts";
 import { rollingBounds } from "../core/rows/bounds.ts";
 import { isServing } from "../core/rows/instance-facts.ts";
-import { type SharedVolumeRow, sharedKeyOf, stageOf } from "../core/rows/volumes.ts";
+import {
+  type OwnVolumeRow,
+  type SharedVolumeRow,
+  sharedKeyOf,
+  stageOf,
+} from "../core/rows/volumes.ts";
 import { definitionOf, instancesOfService, ownedOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import { pairWarnings } from "../core/volumes/database-writers.ts";
@@ -32,6 +37,7 @@ import { isExternal } from "../core/volumes/last-use.ts";
 import {
   adoptableVolumesOf,
   instancesWithData,
+  isAvailable,
   keptVolumesOf,
   takesVolumesOf,
 } from "../core/volumes/own.ts";
@@ -251,12 +257,17 @@ function volumeEffects(
   const holders = instancesWithData(state, id);
   const [first] = holders;
   const [author, owner] = [authorOf(visit.caller), before ? before.owner : visit.caller.value];
-  const kept = (spec ? keptVolumesOf(state, { spec, author, owner }) : [])
-    .concat(spec ? adoptableVolumesOf(state, spec) : [])
-    .slice(0, Math.max(0, countOf(spec) - holders.length))
-    .flatMap(({ volumes = [] }) => volumes);
-  if (kept.length > 0 && (before || !first))
-    return { ...none, notes: [`Reattaches ${formatCount(kept.length, "persistent volume")}`] };
+  const orphaned = spec ? adoptableVolumesOf(state, spec) : [];
+  const blanks = Math.max(0, countOf(spec) - holders.length);
+  const copies = (spec ? keptVolumesOf(state, { spec, author, owner }) : [])
+    .concat(orphaned.filter((it) => isAvailable(state, it)))
+    .slice(0, blanks);
+  const missed = copies.length < blanks && orphaned.find((it) => !isAvailable(state, it));
+  if ((copies.length > 0 || missed) && (before || !first)) {
+    const { length } = copies.flatMap(({ volumes = [] }) => volumes);
+    const notes = length > 0 ? [`Reattaches ${formatCount(length, "persistent volume")}`] : [];
+    return { ...none, notes, warnings: missed ? [missedVolumeText(missed)] : [] };
+  }
   if (first === undefined || (before && spec)) return none;
   const { length } = holders.flatMap(({ reservation }) => reservation?.volumeIds ?? []);
   const volumes = formatCount(length, "persistent volume");
@@ -275,6 +286,13 @@ function volumeEffects(
     `Cannot reattach ${volumes} from the earlier service ${id}, because the new definition has different volumes, 'role' or 'set'. ` +
     `The data is kept. See: rimrock volume list --service ${id}`;
   return { ...none, warnings: [warning] };
+}
+
+function missedVolumeText(copy: OwnVolumeRow): string {
+  return (
+    `A new instance of ${copy.serviceId} may start empty, because the orphaned volume ${volumeNameOf(copy)} on ${copy.hostname} may not be available. ` +
+    `The volume is kept. To use it, run: rimrock volume attach ${volumeNameOf(copy)}`
+  );
 }
 
 function titleOf(

@@ -20,6 +20,7 @@ import type { Author } from "../../../core/contract.ts";
 import { parseTaskId } from "../../model/ids.ts";
 import { needsOf } from "../../model/needs.ts";
 import { decodeCopy, findStandalone, standaloneOf, strayTasksOn } from "../facts/copies.ts";
+import { isOnLostAgent } from "../facts/shared-volumes.ts";
 import { holdUntilMs } from "../facts/writers.ts";
 import {
   abandonInstance,
@@ -244,7 +245,8 @@ export function attach(
   const volumeIds = volumes.map(({ path }) => persistenceId(id, path));
   const agent = state.agents.get(agentId);
   putInstance(turn, {
-    ...createInstance(turn, service, { id, member }),
+    // By its `seq`, a rollback sees that the data is older than the deployment, and keeps it.
+    ...createInstance(turn, service, { seq: stray.seq, id, member }),
     goal: replaced?.goal === "RUNNING" ? "RUNNING" : "STOPPED",
     incarnation,
     taken: stray.taken,
@@ -279,6 +281,13 @@ export function keptVolumesOf(
   );
 }
 
+/** Whether an orphaned volume can be attached before an offer shows it again. */
+export function isAvailable(state: State, row: OwnVolumeRow): boolean {
+  // One that only the export knows may have been deleted since.
+  const importedMs = state.recovery.get(RECOVERY_KEY)?.lostTime?.toMs ?? 0;
+  return row.sinceMs >= importedMs && !isOnLostAgent(state, row);
+}
+
 /** Orphaned volumes without a record, which new instances adopt. */
 export function adoptableVolumesOf(state: State, spec: RunSpec): readonly OwnVolumeRow[] {
   if (!isResident(spec)) return [];
@@ -295,17 +304,12 @@ export function reuseKeptVolumes(turn: Turn, replicas: Replicas): void {
   attachToBlanks(turn, replicas, () => keptVolumesOf(turn.state, replicas.definition));
 }
 
-/**
- * A deployment's plan has promised these volumes, and another agent's offer could come before
- * theirs. Other new instances adopt one only from an offer, since its agent may be gone for good.
- */
+/** The plan has promised these volumes, and another agent's offer could come before theirs. */
 export function adoptKnownVolumes(turn: Turn, replicas: Replicas): void {
-  const { state } = turn;
-  if (replicas.target.rollout === undefined) return;
-  // One that only the export knows may have been deleted since.
-  const importedMs = state.recovery.get(RECOVERY_KEY)?.lostTime?.toMs ?? 0;
   attachToBlanks(turn, replicas, () =>
-    adoptableVolumesOf(state, replicas.definition.spec).filter((it) => it.sinceMs >= importedMs),
+    adoptableVolumesOf(turn.state, replicas.definition.spec).filter((it) =>
+      isAvailable(turn.state, it),
+    ),
   );
 }
 
