@@ -317,9 +317,10 @@ describe("an orphaned volume without a record", () => {
     const it = await setUp(db, { isOld: true });
     await it.first.run("stop /shop/db");
     const next = await recoverAndFind(it);
-    it.from.disconnect();
+    await next.cli(`agent deactivate ${it.from.id}`);
     expect(await next.apply(app("web"), db)).toContain("Reattaches 1 persistent volume");
-    await it.connect(it.from);
+    await next.cli(`agent reactivate ${it.from.id}`);
+    await next.cluster.advance(60_000);
     expect(ofDb(it.launchedOn)).toEqual([it.old]);
   });
 
@@ -329,6 +330,12 @@ describe("an orphaned volume without a record", () => {
     const next = await recoverAndFind(it);
     it.from.disconnect();
     await next.cluster.advance(100_000);
+    const tenant = { kind: "framework", principal: "ann", roles: ["marathon"] };
+    const environment = { RIMROCK_TOKEN: await next.cluster.token(tenant) };
+    const input = { ...db, id: "/shop/db" };
+    const { out, err } = await next.run("deploy - --plan", { input, environment });
+    expect(out).toContain("Create /shop/db");
+    expect(out + err).not.toContain("orphaned");
     const plan = (await next.apply(app("web"), db)).replace(/\s+/g, " ");
     expect(plan).toContain("may start empty");
     expect(plan).not.toContain("Reattaches");
@@ -387,4 +394,19 @@ test("Marathon's rollback of a new service keeps the volume that it has reattach
   await it.connect(it.from);
   await next.apply(app("web"), db);
   expect(it.mounted()).toContain(it.old);
+});
+
+test("Marathon's rollback also keeps a volume that was found during the deployment", async () => {
+  const db = app("db", { cmd: "db", ...single, volumes: [own] });
+  const it = await setUp(db, { isOld: true });
+  await it.first.run("stop /shop/db");
+  const next = await it.recover(it.empty);
+  await it.connect(it.from);
+  await next.apply(app("web"), { ...db, rimrock: { ...db.rimrock, proofSeconds: 300 } });
+  await next.cluster.advance(60_000);
+  expect(it.mounted()).toEqual([it.old]);
+  await next.cluster.request("DELETE", `/v2/deployments/${(await next.get("db")).deployment}`);
+  await next.cluster.advance(60_000);
+  await next.apply(app("web"), db);
+  expect(it.mounted()).toEqual([it.old]);
 });

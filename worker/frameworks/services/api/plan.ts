@@ -262,7 +262,9 @@ function volumeEffects(
   const copies = (spec ? keptVolumesOf(state, { spec, author, owner }) : [])
     .concat(orphaned.filter((it) => isAvailable(state, it)))
     .slice(0, blanks);
-  const missed = copies.length < blanks && orphaned.find((it) => !isAvailable(state, it));
+  const isMissed = (it: OwnVolumeRow): boolean =>
+    !isAvailable(state, it) && maySee(visit.caller, ownedOfStray(state, it));
+  const missed = copies.length < blanks && orphaned.find(isMissed);
   if ((copies.length > 0 || missed) && (before || !first)) {
     const { length } = copies.flatMap(({ volumes = [] }) => volumes);
     const notes = length > 0 ? [`Reattaches ${formatCount(length, "persistent volume")}`] : [];
@@ -291,7 +293,7 @@ function volumeEffects(
 function missedVolumeText(copy: OwnVolumeRow): string {
   return (
     `A new instance of ${copy.serviceId} may start empty, because the orphaned volume ${volumeNameOf(copy)} on ${copy.hostname} may not be available. ` +
-    `The volume is kept. To use it, run: rimrock volume attach ${volumeNameOf(copy)}`
+    `The volume is kept. To use it later, stop the service and run: rimrock volume attach ${volumeNameOf(copy)}`
   );
 }
 

@@ -300,6 +300,8 @@ export interface InstanceRow extends Row, RenameHistory {
   readonly deferredUntilMs?: number;
   /** An update has stopped it, and its next launch is of the target's version. */
   readonly isUpdating?: boolean;
+  /** It took over existing volumes, which the rollback of its deployment must not destroy. */
+  readonly hasOlderData?: boolean;
 }
 
 export interface InstanceSite {

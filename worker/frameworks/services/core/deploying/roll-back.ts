@@ -135,7 +135,8 @@ function rollBack(turn: Turn, undone: DeploymentRow, undoing: Undoing): Result<D
     restored.map((old) => returnTo(state, old)),
     // The deployment may have brought a removed service back to its data.
     (id) =>
-      undoing.keepsVolumes || instancesWithData(state, id).some(({ seq }) => seq < undone.seq),
+      undoing.keepsVolumes ||
+      instancesWithData(state, id).some((it) => it.hasOlderData || it.seq < undone.seq),
   );
   const full = overTotals(state, plan);
   if (full !== undefined) return err(`${full}.`);

@@ -27,7 +27,7 @@ export function putInstance(turn: Turn, instance: InstanceRow): InstanceRow {
 export function createInstance(
   turn: Turn,
   { id: serviceId, version, revision }: Definition,
-  own: Partial<Pick<InstanceRow, "seq" | "id" | "member" | "site" | "exit">> = {},
+  own: Partial<Pick<InstanceRow, "id" | "member" | "site" | "exit" | "hasOlderData">> = {},
 ): InstanceRow {
   const seq = turn.state.tables.newSeq();
   const id = newInstanceId(turn, serviceId, own.member);

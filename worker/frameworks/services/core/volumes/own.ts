@@ -245,8 +245,7 @@ export function attach(
   const volumeIds = volumes.map(({ path }) => persistenceId(id, path));
   const agent = state.agents.get(agentId);
   putInstance(turn, {
-    // By its `seq`, a rollback sees that the data is older than the deployment, and keeps it.
-    ...createInstance(turn, service, { seq: stray.seq, id, member }),
+    ...createInstance(turn, service, { id, member, hasOlderData: true }),
     goal: replaced?.goal === "RUNNING" ? "RUNNING" : "STOPPED",
     incarnation,
     taken: stray.taken,

@@ -203,7 +203,8 @@ function adopt(turn: Turn, serviceId: string, found: Found): InstanceRow | undef
   const { spec } = definition;
   if (!isResident(spec) || !holdsAll(found, newReservation(spec, id))) return undefined;
   removeInstance(turn, blank);
-  confirm(turn, createInstance(turn, definition, { id, member: blank.member }), found);
+  const own = { id, member: blank.member, hasOlderData: true };
+  confirm(turn, createInstance(turn, definition, own), found);
   if (known?.kind === "VOLUME") changeCopy(turn, known, { type: "ATTACH" });
   return state.instances.get(id);
 }
