@@ -340,6 +340,14 @@ describe("an orphaned volume without a record", () => {
     expect(plan).toContain("may start empty");
     expect(plan).not.toContain("Reattaches");
     expect((await next.get("db")).state).toBe("running");
+
+    // The warning's advice brings the data back once the agent has returned.
+    await it.connect(it.from);
+    await next.run("stop /shop/db");
+    await next.cli(plan.match(/run: rimrock (volume attach \S+)/)[1]);
+    await next.run("start /shop/db");
+    await next.cluster.advance(60_000);
+    expect([ofDb(it.mounted()), (await next.get("db")).state]).toEqual([[it.old], "running"]);
   });
 
   test("gives way to the copy that an orphaned task is using", async () => {
