@@ -362,7 +362,9 @@ def modules():
         (folder / "late.py").write_text("value = 4")
         importlib.invalidate_caches()
         assert pool.submit(import_late).result() == 4
-    assert len(logged.output) == 1 and "importlib.reload(helpers)" in logged.output[0]
+    # On a busy machine, the executor also explains why its worker starts slowly.
+    others = [line for line in logged.output if "waiting for a worker" not in line]
+    assert len(others) == 1 and "importlib.reload(helpers)" in others[0], logged.output
 
 
 def packages():

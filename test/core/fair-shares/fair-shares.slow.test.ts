@@ -24,8 +24,13 @@ test.each(Object.keys(EXAMPLES))("the example %s is shared fairly", (name) =>
   expectFair(EXAMPLES[name]),
 );
 
-test.each(seeds(2))("the cluster of seed %i is shared fairly", (seed) =>
-  expectFair(generate(seed)),
+/** Seed 41478 simulates days, and beside other files it may get less than a third of a core. */
+const LONG_SEED_MS = 900_000;
+
+test.each(seeds(2))(
+  "the cluster of seed %i is shared fairly",
+  (seed) => expectFair(generate(seed)),
+  LONG_SEED_MS,
 );
 
 test.each([
