@@ -172,11 +172,20 @@ function overfillsNode(step: Call, theirs: Result): boolean {
   return isFilling && theirs.messages.includes("More processors requested than permitted");
 }
 
+/** Guide: if the tasks do not fit with --ntasks-per-node, Slurm's srun ignores that option. */
+function exceedsTasksPerNode({ messages }: Result): boolean {
+  const [, perNode, tasks, nodes] =
+    /can't honor --ntasks-per-node set to (\d+) .* tasks (\d+) .* nodes (\d+)/.exec(messages) ?? [];
+  return Number(tasks) > Number(perNode) * Number(nodes);
+}
+
 function outcomeOf(theirs: Result, ours: Result): string {
   const isRejected = ({ tasks, facts, messages }: Result): boolean =>
     tasks.length === 0 && facts.code !== "0" && messages.includes(": error: ");
   if (!isRejected(ours)) return "ran";
   if (isRejected(theirs)) return "rejected by both";
+  if (exceedsTasksPerNode(theirs) && ours.messages.includes("configuration is not available"))
+    return "too few nodes for --ntasks-per-node";
   return REJECTED.find((it) => it.test(ours.messages))?.source ?? "ran";
 }
 
