@@ -303,7 +303,7 @@ export type LaunchError =
   | { readonly code: "VOLUME_REFUSED"; readonly containerPath: string; readonly why: string }
   | { readonly code: "NOT_SUPPORTED"; readonly what: string; readonly why: string }
   | { readonly code: "FORBIDDEN" | "GPU_FAILED"; readonly why: string }
-  | { readonly code: "CONTAINER_EXISTS"; readonly containerId: ContainerId }
+  | { readonly code: "CONTAINER_EXISTS" | "CONTAINER_STARTING"; readonly containerId: ContainerId }
   | { readonly code: "COMMAND_INVALID"; readonly why: string }
   | { readonly code: "SANDBOX_UNUSABLE"; readonly path: string; readonly errno: string }
   | { readonly code: "USER_UNKNOWN"; readonly user: string; readonly path: string }
@@ -430,6 +430,8 @@ export function describeLaunchError(error: LaunchError | KillError | ResizeError
     }
     case "CONTAINER_EXISTS":
       return `Container ${error.containerId} already exists`;
+    case "CONTAINER_STARTING":
+      return `Timed out waiting to join container ${error.containerId}, which is still starting`;
     case "CONTAINER_NOT_RUNNING":
       return `Container ${error.containerId} is not running`;
     case "NO_TERMINAL":

@@ -67,8 +67,10 @@ import { startWatchdog } from "./watchdog.ts";
 const SWEEP_TIMEOUT_MS = 5_000;
 /** How long a supervisor may outlast its killed command. */
 const SUPERVISOR_TIMEOUT_MS = 2_000;
-/** How long a signal, a resize or a nested launch waits for a container's setup. */
+/** How long a signal or a resize waits for a container's setup. */
 const READY_TIMEOUT_MS = 15_000;
+/** How long a launch waits for the setup of a container whose namespaces it joins. */
+const JOIN_TIMEOUT_MS = 60_000;
 /** How long nested containers get to end before their parent is killed anyway. */
 const GATEWAY_TIMEOUT_MS = 500;
 const RECOVER_RESERVED_TRIES = 10;
@@ -337,22 +339,23 @@ export class SupervisedContainerizer implements Containerizer {
     if (groupId === undefined) return this.#isolation.prepare(alone);
     const written = this.#records.write(id, ".group", groupId);
     if (!written.ok) return written;
-    return this.#isolation.prepare({ ...alone, peer: await this.#peerIn(groupId) });
+    const peer = await this.#peerIn(groupId);
+    return peer.ok ? this.#isolation.prepare({ ...alone, peer: peer.value }) : peer;
   }
 
   /** A running container of the group, once its namespaces are set up. */
-  async #peerIn(groupId: ContainerId): Promise<Container | undefined> {
+  async #peerIn(groupId: ContainerId): Promise<Result<Container | undefined, LaunchError>> {
     for (const container of [...this.#containers.values()]) {
       if (container.groupId !== groupId || container.state !== "RUNNING") continue;
       const ready = await this.#ready(container.containerId);
-      if (ready.ok) return ready.value;
+      if (ready.ok || ready.error.code !== "CONTAINER_NOT_RUNNING") return ready;
     }
-    return undefined;
+    return ok(undefined);
   }
 
   /** Waits until the container's setup is complete. */
-  async #ready(id: ContainerId): Promise<Result<Container, ContainerNotRunning>> {
-    const deadlineMs = performance.now() + READY_TIMEOUT_MS;
+  async #ready(id: ContainerId): Promise<Result<Container, LaunchError>> {
+    const deadlineMs = performance.now() + JOIN_TIMEOUT_MS;
     for (let pauseMs = 1; performance.now() < deadlineMs; pauseMs = Math.min(2 * pauseMs, 50)) {
       const container = this.#running(id);
       if (!container.ok) return container;
@@ -360,7 +363,7 @@ export class SupervisedContainerizer implements Containerizer {
       if (started && this.#records.isReady(id)) return container;
       await sleep(pauseMs);
     }
-    return err({ code: "CONTAINER_NOT_RUNNING", containerId: id });
+    return err({ code: "CONTAINER_STARTING", containerId: id });
   }
 
   async #undo(spec: ContainerSpec, error: LaunchError): Promise<Result<never, LaunchError>> {
