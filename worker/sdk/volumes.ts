@@ -22,6 +22,12 @@ import type { CallOptions } from "./master-client.ts";
 import { RouteGroup } from "./routes.ts";
 
 /**
+ * Keeps each response alive as long as its body. Node's `fetch` cancels an unread body when the
+ * response is garbage-collected, and a caller that reads the body later finds it empty.
+ */
+const responseOfBody = new WeakMap<ReadableStream<Uint8Array>, Response>();
+
+/**
  * `operator.volumes`: manages the persistent volumes of services. `id` is a volume's ID or name, or
  * the ID of a service that has only one volume.
  */
@@ -126,8 +132,10 @@ export class Volumes extends RouteGroup {
     id: string,
     { live, signal = new AbortController().signal }: { live?: boolean } & CallOptions = {},
   ): Promise<ReadableStream<Uint8Array>> {
-    const { body } = await this.routes.open("GET /volumes/archive", { id, live, signal });
-    return body ?? new Blob([]).stream();
+    const response = await this.routes.open("GET /volumes/archive", { id, live, signal });
+    if (response.body === null) return new Blob([]).stream();
+    responseOfBody.set(response.body, response);
+    return response.body;
   }
 
   /**
