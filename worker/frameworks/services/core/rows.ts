@@ -492,4 +492,6 @@ export interface ReleaseRow extends Row {
   readonly agentId: string;
   readonly role: string;
   readonly isSent: boolean;
+  /** Tasks that may still use the reservation, so that offers would not show it. */
+  readonly taskIds?: readonly string[] | undefined;
 }

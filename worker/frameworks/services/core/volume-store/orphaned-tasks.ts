@@ -3,7 +3,7 @@
  * missing row is never a reason to kill: that takes a record of our own decision.
  */
 
-import { isAway, isTerminal } from "../../../../protocol/task-state.ts";
+import { isAway, isFinal, isTerminal } from "../../../../protocol/task-state.ts";
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import { ANY_ROLE } from "../../../../resources/roles.ts";
 import { parentOf, parseTaskId, ROOT } from "../../model/ids.ts";
@@ -12,7 +12,7 @@ import type { OrphanedTaskRow, SharedVolumeRow, StrayRow, Unstored } from "../ro
 import { straysOf } from "../selectors.ts";
 import { notify, type Turn, wakeWriters } from "../turn.ts";
 import { askForRecords } from "./agent-sync.ts";
-import { recordAbandoned } from "./transitions.ts";
+import { noteReleasedByTask, recordAbandoned } from "./transitions.ts";
 
 export function unknownTask(turn: Turn, status: mesos.TaskStatus): void {
   const { state } = turn;
@@ -23,6 +23,7 @@ export function unknownTask(turn: Turn, status: mesos.TaskStatus): void {
   const task = { id, kind: "TASK", serviceId, agentId, role } as const;
   const wasAbandoned = [instanceId, id].some((key) => isAbandoned(state, key));
   const known = findOrphanedTask(state, id);
+  if (isFinal(status.state)) noteReleasedByTask(state, instanceId, id);
   if (isTerminal(status.state) || isAway(status.state)) {
     if (isTerminal(status.state) && (wasAbandoned || state.strays.has(id))) {
       const ended = { serviceId, instanceId, state: status.state };

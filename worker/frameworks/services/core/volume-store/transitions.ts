@@ -167,11 +167,11 @@ export function destroyCopy(turn: Turn, row: StandaloneRow | InstanceRow, author
 export function leaveReservation(turn: Turn, instance: InstanceRow): void {
   const { id, site, reservation, launch } = instance;
   const keepsData = hasVolumes(instance) && turn.state.cold.wiped.get(id) === undefined;
-  const mayRun = launch?.tasks.some((task) => !isTerminal(task.state));
-  if (mayRun || keepsData) recordAbandoned(turn, id);
+  const taskIds = launch?.tasks.filter((task) => !isTerminal(task.state)).map((task) => task.id);
+  if (taskIds?.length || keepsData) recordAbandoned(turn, id);
   if (site && reservation && !keepsData) {
     const { role, isConfirmed } = reservation;
-    askForRelease(turn, { id, agentId: site.agentId, role, isSent: !isConfirmed });
+    askForRelease(turn, { id, agentId: site.agentId, role, isSent: !isConfirmed, taskIds });
   }
   if (!keepsData) forgetRecords(turn, id);
 }
@@ -185,6 +185,15 @@ function askForRelease({ state }: Turn, release: Omit<ReleaseRow, "seq">): void 
 export function noteReleaseSent({ releases }: State, id: string, agentId: string): void {
   const release = releases.get(id);
   if (release) releases.put({ ...release, agentId, isSent: true });
+}
+
+/** The task has ended or never existed, so offers show what it had of the reservation `id`. */
+export function noteReleasedByTask(state: State, id: string, taskId: string): void {
+  const release = state.releases.get(id);
+  if (!release?.taskIds) return;
+  state.releases.put({ ...release, taskIds: release.taskIds.filter((it) => it !== taskId) });
+  // If nothing was reserved, the agent has no new resources that would cause another offer.
+  state.session.revive(release.role);
 }
 
 /** An offer has shown that the reservation is gone. */

@@ -60,9 +60,12 @@ export function reviewHoldings(turn: Turn, pool: OfferPool<Author>): void {
       .flatMap(({ agentId }) => [...state.index.releasesOfAgent.get(agentId)]);
     for (const release of rowsOf(state.releases, ids)) {
       const isGone = release.isSent && release.role === role && !turn.offeredKeys.has(release.id);
+      if (!isGone) continue;
+      // The master reports nothing by itself about a task whose launch it never received.
+      if (release.taskIds?.length) for (const id of release.taskIds) state.session.ledger.ask(id);
       // The rescinded offer may be the one on which the release was sent.
-      if (isGone && turn.hasRescind) state.session.revive(role);
-      else if (isGone) finishRelease(state, release.id);
+      else if (turn.hasRescind) state.session.revive(role);
+      else finishRelease(state, release.id);
     }
   }
 }
