@@ -2,6 +2,7 @@
 import type { FoundSeed } from "../../support/found-seeds.ts";
 
 export const MIXED_SEEDS: readonly FoundSeed[] = [
+  { seed: 578784728, bug: "a claim that waited for GPUs preempted for the same CPUs in a loop" },
   {
     seed: 297198,
     bug: "the judge counted the update of an instance that had returned above a limit",

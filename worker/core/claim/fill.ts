@@ -20,7 +20,7 @@ import { rescindLateBackfill } from "./backfill.ts";
 import { NEVER, UNKNOWN } from "./blockers.ts";
 import { openContest, sparesOffer } from "./contest.ts";
 import { takeEarlyRoom } from "./early-room.ts";
-import { inProportion } from "./gpus.ts";
+import { comingGpusOf, inProportion } from "./gpus.ts";
 import { guaranteedSpareOn } from "./guaranteed-spare.ts";
 import { donorsOf, isComplete, reachableOf } from "./hold-quota.ts";
 import { withKeptQuota } from "./kept-quota.ts";
@@ -55,24 +55,27 @@ export function fill(turn: Turn, agentId: AgentId, exhausted: Set<string>): void
   let pool = occupants.reduce((rest, { resources }) => without(rest, resources), agent.total);
   for (const offer of index.offersOfAgent(agentId))
     if (isLoan(offer) || offer.contest) pool = without(pool, offer.resources);
+  let gpusLeft = comingGpusOf(state, index.holdsOfAgent(agentId), occupants);
   const targets = holdsInOrder(state, agentId).map((hold, at, holds) => {
     const isIdle = claims.atLimit.size > 0 && waitsForLimit(state, hold);
     const room = common(pool, hold.wanted);
     const reachable = isIdle ? NO_RESOURCES : reachableOf(state, hold, room, holds.slice(at + 1));
     if (isIdle || !equals(reachable, room)) claims.capped.add(agentId);
-    const target = inProportion(hold, reachable);
+    const coming = isEmpty(gpusLeft) ? gpusLeft : common(gpusLeft, without(hold.wanted, room));
+    gpusLeft = subtract(gpusLeft, coming);
+    const target = inProportion(hold, reachable, coming);
     pool = subtract(pool, target);
-    return { hold: setRoom(state, hold, common(withinLimit(state, hold), target)), target };
+    return { hold: setRoom(state, hold, common(withinLimit(state, hold), target)), target, coming };
   });
   if (targets.length === 0) return;
   if (state.allocation.free(agent) === undefined) rescindOffersOfAgent(turn, agentId);
   const isOverCommitted = state.allocation.free(agent) === undefined;
-  for (const { hold: planned, target } of targets) {
+  for (const { hold: planned, target, coming } of targets) {
     // An earlier hold may have taken this one's quota.
     const hold = state.tables.hold.get(keyOf.hold(planned)) ?? planned;
     if (isOverCommitted) setRoom(state, hold, []);
     // An offer that has been spared changes what every hold can have.
-    else if (!claims.toFillNow.has(agentId)) grow(turn, agent, { hold, target }, exhausted);
+    else if (!claims.toFillNow.has(agentId)) grow(turn, agent, { hold, target, coming }, exhausted);
     if (claims.capped.has(agentId) && !claims.toFillNow.has(agentId))
       takeEarlyRoom(turn, agent, tables.hold.get(keyOf.hold(hold)) ?? hold, target);
   }
@@ -113,10 +116,17 @@ function review(
   state.claims.holdsChanged(key);
 }
 
+interface Growth {
+  readonly hold: HoldRow;
+  readonly target: Resources;
+  /** GPUs that are still in use, but for which the hold already takes CPUs and memory. */
+  readonly coming: Resources;
+}
+
 function grow(
   turn: Turn,
   agent: AgentRow,
-  { hold, target }: { readonly hold: HoldRow; readonly target: Resources },
+  { hold, target, coming }: Growth,
   exhausted: Set<string>,
 ): void {
   const { state, nowMs } = turn;
@@ -142,7 +152,7 @@ function grow(
     if (equals(allowed, lacking) || isComplete(new Fitter(state, claim), granted)) break;
   }
   if (!equals(allowed, lacking)) state.claims.capped.add(agent.id);
-  const growth = without(inProportion(hold, add(hold.resources, allowed)), hold.resources);
+  const growth = without(inProportion(hold, add(hold.resources, allowed), coming), hold.resources);
   if (isEmpty(growth)) return;
   for (const offer of state.index.offersOfAgent(agent.id).reverse()) {
     if (!isOrdinary(offer)) continue;

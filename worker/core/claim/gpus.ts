@@ -1,6 +1,7 @@
 /**
  * What is special about claims for GPUs (docs/internals/claims.md#gpus). They go before other
- * claims, in the order of GPU shares, and hold CPUs and memory only for the GPUs that they have.
+ * claims, in the order of GPU shares, and hold CPUs and memory only for the GPUs that they have,
+ * or that come free during a notice (`comingGpusOf`).
  */
 
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
@@ -14,7 +15,7 @@ import { isGpu, wantsGpus } from "../facts/gpus.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { AgentRow, Client } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { clientKey, keyOf } from "../state/tables.ts";
+import { claimKey, clientKey, keyOf } from "../state/tables.ts";
 import { UNKNOWN } from "./blockers.ts";
 
 /** A team could add a GPU to each task, so GPU work goes first only up to this part of the CPUs. */
@@ -51,10 +52,32 @@ export function mayWantGpus(state: MasterState, client: Client): boolean {
   return hasCapability(framework, "GPU_RESOURCES") && (isEmptyQuantities(use) || "gpus" in use);
 }
 
-/** Cuts the other amounts in `room` down to the part of the hold's GPUs that `room` has. */
-export function inProportion({ wanted }: Pick<HoldRow, "wanted">, room: Resources): Resources {
+/**
+ * The GPUs that come free on the agent before the notices of its GPU claims end. Victims may stop
+ * before those GPUs are free. Unless the holds keep the victims' CPUs and memory, their successors
+ * would get them, and be preempted in turn.
+ */
+export function comingGpusOf(
+  { tables }: MasterState,
+  holds: readonly HoldRow[],
+  occupants: readonly { resources: Resources; endMs: number }[],
+): Resources {
+  const plans = holds.map((it) => tables.plan.get(claimKey(it.frameworkId, it.claimId)));
+  const untilMs = Math.max(0, ...plans.map((it) => it?.gpuNoticeEndMs ?? 0));
+  if (untilMs === 0) return NO_RESOURCES;
+  return occupants
+    .filter(({ endMs }) => endMs <= untilMs)
+    .reduce((sum, { resources }) => add(sum, resources.filter(isGpu)), NO_RESOURCES);
+}
+
+/** Cuts the other amounts in `room` down to the part of the hold's GPUs in `room` and `coming`. */
+export function inProportion(
+  { wanted }: Pick<HoldRow, "wanted">,
+  room: Resources,
+  coming = NO_RESOURCES,
+): Resources {
   if (!wanted.some(isGpu)) return room;
-  const [all, has] = [quantitiesOf(wanted), quantitiesOf(room)];
+  const [all, has] = [quantitiesOf(wanted), quantitiesOf(add(room, coming))];
   const part = Math.min(
     ...wanted.filter(isGpu).map(({ name }) => quantityOf(has, name) / quantityOf(all, name)),
   );
@@ -68,9 +91,9 @@ export function inProportion({ wanted }: Pick<HoldRow, "wanted">, room: Resource
 }
 
 /**
- * A hold takes no CPUs or memory for the GPUs that it lacks, but later claims subtract all that it
- * wants. While those GPUs have no known end, this takes that part off the occupants. Otherwise a
- * later claim would preempt tasks for the hold too, and their successors would get the room back.
+ * A hold takes no CPUs or memory for GPUs that have no known end, but later claims subtract all
+ * that it wants. This function therefore takes that part off the occupants. Otherwise a later claim
+ * would preempt tasks for the hold too, and their successors would get the room back.
  */
 export function withoutAwaited<
   Occupant extends { resources: Resources; endMs: number; yields?: boolean },

@@ -108,7 +108,7 @@ function* checkPlan(state: MasterState, claim: ClaimRow, holds: readonly HoldRow
   }
 }
 
-/** A hold for GPUs wants its other resources only for the GPUs that it has. */
+/** The least that a hold for GPUs wants: its other resources for the GPUs that it has. */
 function wantedNow(hold: HoldRow): Resources {
   const others = hold.wanted.filter((it) => !isGpu(it));
   const wanted = inProportion(hold, add(others, hold.resources.filter(isGpu)));

@@ -15,6 +15,7 @@ import { topRole } from "../../resources/roles.ts";
 import { defined } from "../../std/assert.ts";
 import type { Change } from "../../std/table.ts";
 import { isReclaimOnFor, unitOf } from "../facts/claim.ts";
+import { wantsGpus } from "../facts/gpus.ts";
 import { noticeOf } from "../facts/role.ts";
 import { holdsResources, isEndless } from "../facts/task.ts";
 import { backoffOf } from "../offer/backoff.ts";
@@ -185,6 +186,7 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
   const isOwed = (isPlanned && spared.size < marked.length) || undefined;
   if (marked.length > 0 && isOwed !== state.tables.plan.get(key)?.isOwed)
     updatePlan(state, resized, { isOwed });
+  if (wantsGpus(claim)) noteGpuNotices(state, resized);
   if (state.claims.passed.size > 0) {
     const hasRoom = regains || full.length > 0 || (fresh.length === 0 && isPlanned);
     if (spared.size < marked.length || hasRoom) {
@@ -198,6 +200,14 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
   endContests(turn, added);
   announce(turn, added);
   if (added.length > 0) informService(turn, claim, lastEndOf(added));
+}
+
+/** The time must outlast the victims, which may stop long before their notice ends. */
+function noteGpuNotices(state: MasterState, claim: ClaimRow): void {
+  const key = keyOf.claim(claim);
+  const gpuNoticeEndMs = lastEndOf(state.index.victims(key));
+  if (gpuNoticeEndMs > (state.tables.plan.get(key)?.gpuNoticeEndMs ?? 0))
+    updatePlan(state, claim, { gpuNoticeEndMs });
 }
 
 /**

@@ -219,6 +219,8 @@ export interface PlanRow extends Row {
   readonly nextEvictionMs?: number;
   /** Tasks were preempted for its holds, and it has yet to launch in their place. */
   readonly isOwed?: true;
+  /** In a claim for GPUs: when the last notice that it has given ends; see `claim/gpus.ts`. */
+  readonly gpuNoticeEndMs?: number;
   /** The part of its team's limit that later work must leave; see `claim/set-aside.ts`. */
   readonly setAside?: { readonly role: string; readonly quota: Quantities } | undefined;
   /** While a gang passes over room to stay in one zone, and after that wait. */
