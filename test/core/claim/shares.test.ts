@@ -419,6 +419,28 @@ test("a gang keeps its precedence if a restart loses its offers", () => {
   expect([market.delivered("lab").length, market.delivered("web").length]).toEqual([2, 0]);
 });
 
+test("a gang keeps its expected start while its framework is asked in another contest", () => {
+  const market = new Market(0, ["lab"]);
+  market.say("agent a1 cpus=2");
+  market.launch(market.offers("lab")[0], [{ cpus: 2, endless: true }]);
+  market.subscribe("web");
+  fill(market, "web", "a2", [{ cpus: 4, limitSeconds: 600 }]);
+  fill(market, "web", "a3", [
+    { cpus: 3, endless: true },
+    { cpus: 1, limitSeconds: 60 },
+  ]);
+  market.claim("lab", { count: 2, resources: { cpus: 2 }, together: true });
+  market.say("tick 1s");
+  market.claim("web", ONE);
+  const { expectedStartMs } = market.standing("lab");
+  expect(expectedStartMs).toBeDefined();
+  market.finish(market.tasksOn("a3")[1]);
+  expect(offered(market, "lab")).toEqual([1]);
+  market.subscribe("other");
+  market.say("tick 1s");
+  expect(market.standing("lab").expectedStartMs).toBe(expectedStartMs);
+});
+
 test("a turn is stored only while it lasts, and never for a claim without an expected start", () => {
   const stored = (market: Market) => market.host.state.tables.claim.rows().map((it) => it.turn);
   for (const limitSeconds of [600, undefined]) {
