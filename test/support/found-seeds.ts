@@ -34,6 +34,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
   ],
   "test/core/claim/at-random.slow.test.ts": [
     { seed: 624494324, bug: "a restart ended a gang's turn, and with it its expected start" },
+    { seed: 578785728, bug: "a contest's unanswered offer cost a gang its expected start" },
     { seed: 7023, bug: "a client's second claim kept displacing what blocked its first" },
     { seed: 977193105, bug: "a start was shown while a passed client had an offer of the room" },
     { seed: 977195102, bug: "a gang lost its precedence while its offers were unanswered" },
@@ -97,6 +98,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 600009, bug: "an instance waited forever for an agent whose FAILURE was lost" },
     { seed: 600027, bug: "the checker did not count a deleted job's task as an earlier run" },
     { seed: 541617792, bug: "after a crash of its agent, a new shared volume had no folder" },
+    { seed: 578784728, bug: "a deleted service's volume stayed, hidden by a starting task" },
   ],
   "test/simulator/data/compose/compose.slow.test.ts": [
     { seed: 1, bug: "after a folder was renamed, each edit in it was a conflict" },
