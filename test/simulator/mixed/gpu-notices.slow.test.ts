@@ -72,6 +72,25 @@ test("a gang keeps its victims' CPUs after it has found further victims needless
   expect(judge(await play(scenario, 300))).toEqual([]);
 });
 
+test("the next run takes over a canceled run's notices together with its CPUs", async () => {
+  const { history, of, killed } = await playBeside(
+    [submit(5, "run0", "b", [2, 1], { gpus: 1, usesNotice: true })],
+    [
+      ...[3, 4].map((n) => submit(17 + n, `run${n}`, "a", [1, 4], { gpus: 2 })),
+      { at: 30, type: "cancel", name: "run3" },
+    ],
+  );
+  expect([judge(history), killed.length, of("run4").length]).toEqual([[], 2, 1]);
+});
+
+test("a run preempts only once for CPUs if spare work has its GPUs", async () => {
+  const { history, of, killed } = await playBeside(
+    [submit(5, "run0", "c", [2, 1], { gpus: 1, spare: true })],
+    [submit(20, "run3", "a", [1, 4], { gpus: 2 })],
+  );
+  expect([judge(history), killed.length, of("run3").length]).toEqual([[], 4, 1]);
+});
+
 const runningAtEnd = ({ tasks }, name) =>
   tasks.filter((it) => it.name === name && it.state === "running").length;
 

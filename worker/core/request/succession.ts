@@ -7,7 +7,7 @@
 import { defined } from "../../std/assert.ts";
 import { claimantOf, unitOf } from "../facts/claim.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
-import type { MasterState } from "../state/state.ts";
+import { type MasterState, newSeq } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { heldCountOf, sized } from "./size.ts";
@@ -55,7 +55,13 @@ export function succeed({ state }: Turn, dropped: ClaimRow, claim: ClaimRow): Cl
   );
   const level = claims.entitled.get(from);
   if (level !== undefined) claims.entitled.set(to, level);
-  const count = dropped.count - (tables.plan.get(from)?.offered ?? 0);
+  const { offered = 0, gpuNoticeEndMs } = tables.plan.get(from) ?? {};
+  if (gpuNoticeEndMs !== undefined) {
+    const { frameworkId, id } = claim;
+    const counts = { offered: 0, served: 0, declines: 0 };
+    tables.plan.put({ seq: newSeq(state), frameworkId, id, ...counts, gpuNoticeEndMs });
+  }
+  const count = dropped.count - offered;
   // Drawing a ticket in the queue would end the precedence.
   return sized(state, { ...claim, ticket: claim.ticket ?? dropped.ticket }, { ...dropped, count });
 }
