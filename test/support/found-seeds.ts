@@ -28,6 +28,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 488511365, bug: "the comparison ignored that --exclude can leave a range one node" },
     { seed: 505811736, bug: "the comparison let Slurm exceed --ntasks-per-node on that one node" },
     { seed: 545986907, bug: "--nodelist did not raise the lower end of a step's range of nodes" },
+    { seed: 583005420, bug: "an array that needed several nodes of a range was not told why" },
   ],
   "test/core/allocator/same-as-reference.test.ts": [
     { seed: 428616127, bug: "lent room that an offer had freed was not offered" },

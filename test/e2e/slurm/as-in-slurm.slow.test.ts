@@ -138,6 +138,8 @@ describe.skipIf(installed.missing)(installed.title("random calls of sbatch and s
 
 /** The options with which Slurm allocates what Rimrock did, if a listed difference explains it. */
 function sameAllocation(call: Call, theirs?: Result, ours?: Result): string[] | undefined {
+  // Guide: an array's tasks run on one node each, so Slurm must reject it on one node too.
+  if (ours?.messages.includes("With --array, a range of -N gives only one node")) return ["-N1"];
   const [expected, actual] = [theirs?.tasks[0], ours?.tasks[0]];
   if (!expected || !actual) return undefined;
   // Guide: a range of -N may give another count within it, such as one for an array.

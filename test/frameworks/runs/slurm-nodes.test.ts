@@ -35,6 +35,23 @@ test("features in brackets select a node, unless several nodes would have to agr
   expect(await submit("-C [a100*1&v100*1]")).toContain("counts, and & in brackets, are not");
 });
 
+test("an array that is too large for one node is told why a range of -N gives no more", async () => {
+  const submit = await begin(["n0", "n1"]);
+  const reason = "With --array, a range of -N gives only one node.";
+  expect(await submit("-N1-2 -n2 --array 1-2 --mem-per-cpu 9T")).toContain(reason);
+  for (const options of ["-N1 --array 1-2", "-N1-2 -w n0 --array 1-2", "-N1-2"])
+    expect(await submit(`${options} -n2 --mem-per-cpu 9T`)).toMatch(/not available(?!.*one node)/);
+});
+
+test("a terminal is told of that limit only if its range of -N begins at one", async () => {
+  const { cluster, start } = await openShell({ agents: 0 });
+  await cluster.addAgent({ hostname: "n0" });
+  const errorOf = async (nodes: string) =>
+    (await start(`slurm exec -- srun --test-only --pty -N${nodes} --mem 9T sh`).end()).err;
+  expect(await errorOf("1-2")).toContain("With --pty, a range of -N gives only one node.");
+  expect(await errorOf("2-3")).toMatch(/not available(?!.*one node)/);
+});
+
 test("a list may have 370 numbered nodes, and a longer one is rejected", async () => {
   const names = Array.from({ length: 400 }, (_, at) => `node${100 + at}`);
   const submit = await begin(names);

@@ -30,6 +30,8 @@ import { expandHosts, invalid } from "./values.ts";
 export const UNAVAILABLE = "Requested node configuration is not available.";
 /** The control plane compiles no larger expression. */
 const PATTERN_LENGTH_MAX = 1_500;
+/** With these options, a range of -N gives no more than its fewest nodes. */
+const ONE_NODE_OPTIONS = ["array", "pty"];
 
 /** One way to run a job. */
 export interface Choice {
@@ -249,8 +251,9 @@ function shapesOf(line: Line, hosts: readonly string[], agents?: readonly Node[]
   }
   if (range === undefined || agents === undefined) return [fewest];
   const shapes = [fewest];
-  // Arrays and terminals support only one node.
-  const most = given.has("array") || given.has("pty") ? 1 : Math.min(range.most, agents.length);
+  const most = ONE_NODE_OPTIONS.some((name) => given.has(name))
+    ? 1
+    : Math.min(range.most, agents.length);
   for (let nodes = fewest.nodes + 1; nodes <= most; nodes++)
     shapes.push(shapeOf(line, largest?.(nodes), nodes));
   const fitting = (machines: readonly Machine[]) => (shape: Shape) =>
@@ -261,6 +264,13 @@ function shapesOf(line: Line, hosts: readonly string[], agents?: readonly Node[]
   const on = agents.filter(({ power }) => !power);
   const free = shapes.findLast(fitting(on.map((it) => machineOf(it, it.allocated))));
   return free && free !== possible && !given.has("use-min-nodes") ? [free, possible] : [possible];
+}
+
+/** The option that has limited the job to one node, although its range of -N allows more. */
+export function singleNodeOption(line: Line): string | undefined {
+  const { least, most } = nodeRange(line) ?? {};
+  if (least !== 1 || most === 1 || wishOf(line).required.length > 0) return undefined;
+  return ONE_NODE_OPTIONS.find((name) => line.given.has(name));
 }
 
 /** Single values are attributes, which the control planes of earlier releases know too. */

@@ -13,7 +13,7 @@ import { definitionOf } from "./definition.ts";
 import { dependenciesOf } from "./dependencies.ts";
 import type { Submission } from "./job-files.ts";
 import { optionsFrom, SBATCH } from "./job-options.ts";
-import { choicesOf, matchingAgents, UNAVAILABLE } from "./nodes.ts";
+import { choicesOf, matchingAgents, singleNodeOption, UNAVAILABLE } from "./nodes.ts";
 import { printLines, type Tool } from "./tool.ts";
 
 export const sbatch: Tool = {
@@ -107,7 +107,9 @@ export async function prepare(
   if (best === undefined) {
     // This fails first if a misspelled node or partition is the cause.
     await matchingAgents(context, line);
-    fail(`${UNAVAILABLE} ${plans.at(-1)?.sentence}`);
+    const option = singleNodeOption(line);
+    const limit = option ? ` With --${option}, a range of -N gives only one node.` : "";
+    fail(`${UNAVAILABLE} ${plans.at(-1)?.sentence}${limit}`);
   }
   const { shape, definition, sentence } = best;
   const command = submission.isBatch ? "sbatch" : "srun";
