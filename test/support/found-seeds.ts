@@ -128,6 +128,9 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 1708, bug: "after an import, a service started on an incomplete copy" },
     { seed: 478272783, bug: "an offer that arrived during a hold counted as refused afterwards" },
   ],
+  "test/simulator/mixed/gpu-notices.slow.test.ts": [
+    { seed: 584840677, bug: "a claim forgot the longer notice during which its GPUs came free" },
+  ],
   "test/simulator/mixed/mixed.slow.test.ts": MIXED_SEEDS,
   "test/frameworks/runs/workloads.slow.test.ts": [
     { seed: 25, bug: "a gang lost its precedence to its own team's backfill" },

@@ -91,6 +91,16 @@ test("a run preempts only once for CPUs if spare work has its GPUs", async () =>
   expect([judge(history), killed.length, of("run3").length]).toEqual([[], 4, 1]);
 });
 
+test("a gang keeps its victims' CPUs if a time limit saves a GPU task its longer notice", async () => {
+  const scenario = example([{ cpus: 8, gpus: 2 }], 200, [
+    ...[priority("a"), notice("b"), { ...notice("c"), value: 120 }],
+    submit(3, "run0", "c", [2, 1], timeLimited),
+    submit(10, "run1", "b", [500, 1]),
+    submit(20, "gang2", "a", [2, 3], { gpus: 1 }),
+  ]);
+  expect(judge(await play(scenario, 200))).toEqual([]);
+});
+
 const runningAtEnd = ({ tasks }, name) =>
   tasks.filter((it) => it.name === name && it.state === "running").length;
 

@@ -186,7 +186,9 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
   const isOwed = (isPlanned && spared.size < marked.length) || undefined;
   if (marked.length > 0 && isOwed !== state.tables.plan.get(key)?.isOwed)
     updatePlan(state, resized, { isOwed });
-  if (wantsGpus(claim)) noteGpuNotices(state, resized);
+  // The remaining victims were judged by the end of all notices, including the needless ones.
+  if (wantsGpus(claim) && spared.size < marked.length)
+    noteGpuNotices(state, resized, lastEndOf(marked));
   if (state.claims.passed.size > 0) {
     const hasRoom = regains || full.length > 0 || (fresh.length === 0 && isPlanned);
     if (spared.size < marked.length || hasRoom) {
@@ -203,10 +205,8 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
 }
 
 /** The time must outlast the victims, which may stop long before their notice ends. */
-function noteGpuNotices(state: MasterState, claim: ClaimRow): void {
-  const key = keyOf.claim(claim);
-  const gpuNoticeEndMs = lastEndOf(state.index.victims(key));
-  if (gpuNoticeEndMs > (state.tables.plan.get(key)?.gpuNoticeEndMs ?? 0))
+function noteGpuNotices(state: MasterState, claim: ClaimRow, gpuNoticeEndMs: number): void {
+  if (gpuNoticeEndMs > (state.tables.plan.get(keyOf.claim(claim))?.gpuNoticeEndMs ?? 0))
     updatePlan(state, claim, { gpuNoticeEndMs });
 }
 
