@@ -61,6 +61,7 @@ export class Truth {
   unreachable = 0;
   /** Thrown as a Violation by the caller. */
   readonly problems: string[] = [];
+  readonly #arrived = new Set<string>();
   readonly #killedOnArrival = new Set<string>();
   readonly #runOfUpdate = new Map<string, string>();
   readonly #intents = new Set<number | string>();
@@ -98,7 +99,15 @@ export class Truth {
 
   /** An agent has stored these commands, which arrived together. No launch may follow its kill. */
   agentTook(commands: readonly link.Command[]): void {
-    const numbers = new Set(commands.map(({ number }) => number));
+    const numbers = new Set<bigint>();
+    for (const { number, run_task, run_task_group } of commands) {
+      const task = run_task?.task ?? run_task_group?.task_group.tasks[0];
+      const key = task && runKey(Number(number), task.task_id.value);
+      // The master repeats a launch until it is acknowledged, so it may have arrived before.
+      if (key === undefined || this.#arrived.has(key)) continue;
+      this.#arrived.add(key);
+      numbers.add(number);
+    }
     for (const { kill_task: kill } of commands) {
       if (kill && numbers.has(kill.run_number))
         this.#killedOnArrival.add(runKey(Number(kill.run_number), kill.task_id.value));

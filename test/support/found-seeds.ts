@@ -30,6 +30,9 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 545986907, bug: "--nodelist did not raise the lower end of a step's range of nodes" },
     { seed: 583005420, bug: "an array that needed several nodes of a range was not told why" },
   ],
+  "test/core/agent/crash.slow.test.ts": [
+    { seed: 584841728, bug: "the checker took a repeated launch for one that came with its kill" },
+  ],
   "test/core/allocator/same-as-reference.test.ts": [
     { seed: 428616127, bug: "lent room that an offer had freed was not offered" },
   ],
